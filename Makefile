@@ -41,7 +41,7 @@ test-all: setup ## test, test-rest and test-slow (hours)
 	@$(SUITE) quick rest slow
 
 lint: lint-sources ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
-	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/wire/test_durations.py
+	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/model/wire/test_durations.py
 
 lint-sources: setup ## `make lint` without its two files of unit tests
 	@$(BIN)/ruff check .
@@ -49,7 +49,7 @@ lint-sources: setup ## `make lint` without its two files of unit tests
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
 	@! grep -rnE --include='*.py' '\.is_(global|private|reserved|site_local)\b' veil controllers \
-		|| { echo 'import the functions of veil.outbound.inside: it alone defines which addresses are inside'; exit 1; }
+		|| { echo 'import the functions of veil.base.outbound.inside: it alone defines which addresses are inside'; exit 1; }
 
 unit: setup ## all logic in virtual time, long simulations too
 	@$(SUITE) unit long
@@ -77,7 +77,7 @@ site: .setup/mkdocs ## the manual as a web site with search, in dist/site; any w
 	@packaging/site/build dist/site
 
 protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and its examples (Go)
-	@cd packaging/protobuf && go run . $(CURDIR)/veil/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
+	@cd packaging/protobuf && go run . $(CURDIR)/veil/model/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
 
 package: .setup/venv ## the .deb and the tar file, in dist/ (ARCH=arm64 for that processor; Go and micromamba)
 	@PYTHONPATH=packaging $(BIN)/python -m veil_package $(ARCH)

@@ -30,7 +30,7 @@ from bench.kubernetes import cluster as kubernetes
 from bench.mesh.wires import wires
 from bench.orchestrators import Demand, KubernetesOrchestrator, Orchestrator, SwarmOrchestrator, VeilOrchestrator
 from bench.rounds import PRODUCTION_KEYS, Cluster
-from veil.dev.layout import Layout
+from veil.cli.dev_cluster.layout import Layout
 
 PEERS = {"kubernetes": kubernetes.unavailable, "swarm": swarm.unavailable}
 

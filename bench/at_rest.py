@@ -25,8 +25,8 @@ from bench.joiner import add_node
 from bench.orchestrators import Demand, KubernetesOrchestrator, VeilOrchestrator
 from bench.rounds import Cluster
 from tests.upgrade.released import RELEASES, check_out
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 
 COUNTED_S = 20.0
 """For how long processor time is counted after the rest. Memory is read at the end."""

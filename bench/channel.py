@@ -11,15 +11,15 @@ from contextlib import asynccontextmanager
 
 from bench.orchestrators import Demand, VeilOrchestrator
 from bench.rounds import Cluster
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.transactions.signer import LocalSigner
-from veil.channel.contract import channel_creation
-from veil.dev.layout import Layout
-from veil.dev.processes import record_of
-from veil.types import Address
-from veil.wire.codec import encode
-from veil.wire.policy import changed, read_policy
+from veil.base.types import Address
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.processes import record_of
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.channel.contract import channel_creation
+from veil.model.wire.codec import encode
+from veil.model.wire.policy import changed, read_policy
 
 BLOCK_S = 12
 """Ethereum's."""

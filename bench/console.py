@@ -22,10 +22,10 @@ from typing import Any
 import msgspec
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
+from veil.api.console.server import Console
+from veil.base.types import Obj
 from veil.client.blocking import unix_config
-from veil.console.server import Console
-from veil.types import Obj
-from veil.wire.peers.use import ContainerFigures, InstanceUse
+from veil.model.wire.peers.use import ContainerFigures, InstanceUse
 
 INSTANCES = 5000
 CHANGES_PER_S = 20

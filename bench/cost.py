@@ -23,8 +23,8 @@ from bench.apply import interrupt_once
 from bench.footprint import all_processes_of
 from bench.orchestrators import RUNNING_DEADLINE_S, Demand, VeilOrchestrator
 from bench.rounds import MEANS, STEPS, Cluster
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 
 SAMPLE_S = 0.02
 CPU_MILLI = 20

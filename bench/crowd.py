@@ -24,18 +24,18 @@ import psutil
 
 from bench.footprint import processes_of
 from bench.running import Programs
+from veil.base.settings.loading import ENV_FILE, read_env_file, write_settings
+from veil.base.types import Obj
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.nodes import containerd_of
+from veil.cli.dev_cluster.status import status_of
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import INSTANCES, NODES
 from veil.client.kubeconfig import KubeConfig
-from veil.dev.layout import Layout
-from veil.dev.nodes import containerd_of
-from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.runtime.daemon import why_unavailable
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.leftovers import cgroup_roots
-from veil.settings.loading import ENV_FILE, read_env_file, write_settings
-from veil.types import Obj
+from veil.host.runtime.daemon import why_unavailable
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.leftovers import cgroup_roots
 
 NODE = "node-1"
 GIVEN_BYTES = 3 << 30

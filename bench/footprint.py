@@ -23,16 +23,16 @@ from typing import TYPE_CHECKING, Any
 
 import psutil
 
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 from veil.errors import VeilError
-from veil.runtime.machine.detached import read_record
+from veil.host.runtime.machine.detached import read_record
 
 if TYPE_CHECKING:
     from tests.uses.edge import EdgeCluster
 
 PROCESSES = ("node", "meshd", "evald", "controllers")
-CARRIER = "veil.services.carrier.process"
+CARRIER = "veil.host.services.carrier.process"
 
 SETTLE_S = 60.0
 EDGE_S = 300.0

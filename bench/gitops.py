@@ -23,13 +23,13 @@ from bench.git_server import PASSWORD, USER, GitServer, Repository, certificates
 from bench.orchestrators import RUNNING_DEADLINE_S, workload
 from bench.rounds import NAMESPACE, Cluster
 from bench.running import Programs
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS, Obj
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
-from veil.gitops.fetch.repositories import Repositories
-from veil.rollout.instance import observed_of
-from veil.runtime.daemon import PrivateContainerd
+from veil.features.gitops.fetch.repositories import Repositories
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.model.rollout.instance import observed_of
 
 MANIFESTS = 300
 INTERVAL_S = 1

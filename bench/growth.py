@@ -32,9 +32,9 @@ from pathlib import Path
 from typing import Any
 
 from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
+from veil.model.wire.peers.status import STATUS
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import PERIOD_S, SERVICES
-from veil.wire.peers.status import STATUS
 
 Meter = Callable[[], float]
 """Returns how much work was done so far."""

@@ -18,11 +18,11 @@ from pathlib import Path
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.waiting import until
-from veil.agent.plan.keys import container_id
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.machine.trees import sync_disk
-from veil.types import NOTHING
+from veil.base.types import NOTHING
+from veil.host.agent.plan.keys import container_id
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.machine.trees import sync_disk
 
 BLOCK = os.urandom(1 << 20)
 

@@ -28,11 +28,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.mesh.wires import Wire, wires
-from veil.agent.network.firewall import Attached, rules
-from veil.agent.network.networks import networks_in
-from veil.agent.plan.network_spec import Network
-from veil.services.policies import FREE, Policies
-from veil.wire.network_policies import NamespacePolicies, PolicyRule, PortRange, ReadPolicy, RuledWorkload
+from veil.host.agent.network.firewall import Attached, rules
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.plan.network_spec import Network
+from veil.host.services.policies import FREE, Policies
+from veil.model.wire.network_policies import NamespacePolicies, PolicyRule, PortRange, ReadPolicy, RuledWorkload
 
 SUBNET, MANY = IPv4Network("10.88.0.0/24"), IPv4Network("10.88.0.0/16")
 PLUGINS = Path("/usr/lib/cni")

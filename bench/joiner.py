@@ -2,16 +2,16 @@
 
 from collections.abc import Mapping
 
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.transactions.signer import LocalSigner
-from veil.dev.layout import ClusterRecord, Layout, NodeRecord
-from veil.dev.nodes import start_containerd, start_node, wait_ready
-from veil.dev.settings import SITE_PORTS, pod_network_of, subnet_of
-from veil.identity import Identity, peer_id_text
-from veil.settings.loading import ENV_FILE, read_env_file, write_settings
-from veil.types import Address
-from veil.wire.nodes import prove_possession
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import ENV_FILE, read_env_file, write_settings
+from veil.base.types import Address
+from veil.cli.dev_cluster.layout import ClusterRecord, Layout, NodeRecord
+from veil.cli.dev_cluster.nodes import start_containerd, start_node, wait_ready
+from veil.cli.dev_cluster.settings import SITE_PORTS, pod_network_of, subnet_of
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.wire.nodes import prove_possession
 
 
 async def add_node(layout: Layout) -> str:

@@ -18,13 +18,13 @@ from nacl.public import PrivateKey
 
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.joint import deal_among, one_run, terms_of
-from veil.fhe.circuits.spec import CircuitSpec, Parameters
-from veil.fhe.encryption import selection
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.keys.ceremony_plan import make_plan
-from veil.fhe.material import EpochMaterial
-from veil.types import Epoch
+from veil.base.types import Epoch
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, Parameters
+from veil.secrecy.fhe.encryption import selection
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.keys.ceremony_plan import make_plan
+from veil.secrecy.fhe.material import EpochMaterial
 
 SPECS = (CircuitSpec("default", "choose", 8), CircuitSpec("default", "top", 8, 3))
 

@@ -18,36 +18,36 @@ from unittest.mock import AsyncMock, Mock, patch
 from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.node import NodeSettings
+from veil.base.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret
+from veil.cluster.mesh.ports import Member, PeerState
+from veil.cluster.mesh.sealing import open_request, seal_reply, seal_request
 from veil.errors import ChainUnavailable, MeshUnavailable
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Member, PeerState
-from veil.mesh.sealing import open_request, seal_reply, seal_request
+from veil.host.services.state import ServedInstance
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
+from veil.model.store.terms import TERM_BLOCKS
+from veil.model.store.writer import Writer
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
+from veil.model.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
+from veil.model.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
+from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
+from veil.model.wire.sealed import make_part, new_content_key, pad_to_class, unpad
 from veil.node import duties, node
 from veil.node.parts import cluster_state, foundation, listeners, machine_hosting
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.peers.reachability import SERVICE_PORT
 from veil.node.peers.services import PERIOD_S, SERVICES
-from veil.objects.copies import KEPT_PROTOCOL
-from veil.objects.sealing import EpochKeys
-from veil.placement.effects import HOLDINGS, PROBE
-from veil.placement.log.leaves import make_bound
-from veil.placement.rules.ranking import shard_of
-from veil.services.state import ServedInstance
-from veil.services.supervisor import CarrierSupervisor
-from veil.settings.node import NodeSettings
-from veil.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
-from veil.store.terms import TERM_BLOCKS
-from veil.store.writer import Writer
-from veil.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.needs import ContainerResources
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
-from veil.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
-from veil.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
-from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
-from veil.wire.sealed import make_part, new_content_key, pad_to_class, unpad
+from veil.secrecy.objects.copies import KEPT_PROTOCOL
+from veil.secrecy.objects.sealing import EpochKeys
+from veil.secrecy.placement.effects import HOLDINGS, PROBE
+from veil.secrecy.placement.log.leaves import make_bound
+from veil.secrecy.placement.rules.ranking import shard_of
 
 T = TypeVar("T")
 Change = Callable[[Writer], None]

@@ -23,12 +23,12 @@ from bench.busy import busy
 from bench.kubernetes.cluster import Kubernetes
 from bench.running import Programs
 from bench.swarm import Swarm
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.nodes import containerd_of
+from veil.cli.dev_cluster.status import status_of
 from veil.client.kinds import Obj
-from veil.dev.layout import Layout
-from veil.dev.nodes import containerd_of
-from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 RUNNING_DEADLINE_S = 600.0
 LIVED_S = 2.0

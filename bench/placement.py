@@ -27,17 +27,17 @@ import msgspec
 
 from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
+from veil.base.identity import Identity
+from veil.base.types import Epoch, Figures, Secret
 from veil.errors import ConfigInvalid, FheUnavailable
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import EVERY_SIZE_MAX, CircuitSpec, Parameters, Profile, circuits_of, lookups, made_exact
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.encoding import Encoding, default_encoding
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.keys.ceremony import CeremonyResult, hold_ceremony
-from veil.identity import Identity
-from veil.types import Epoch, Figures, Secret
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import EVERY_SIZE_MAX, CircuitSpec, Parameters, Profile, circuits_of, lookups, made_exact
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.encoding import Encoding, default_encoding
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult, hold_ceremony
 
 MEMBERS, THRESHOLD = 5, 3
 SEED = 2026

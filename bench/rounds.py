@@ -27,13 +27,13 @@ from pathlib import Path
 import msgspec
 import psutil
 
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 from veil.client.api import ApiClient
 from veil.client.kinds import INSTANCES, WORKLOADS, Obj
 from veil.client.kubeconfig import KubeConfig
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 NODES = 3
 NAMESPACE = "default"
@@ -74,7 +74,7 @@ MEANS = {
 }
 
 _LINE = re.compile(
-    r"^(\S+ \S+) \S+ +veil\.placement\.[\w.]+: round ([0-9a-f]{8})(?: (\w+)|: \d+ of \d+ accepted)(?: in ([\d.]+) s)?"
+    r"^(\S+ \S+) \S+ +veil\.secrecy\.placement\.[\w.]+: round ([0-9a-f]{8})(?: (\w+)|: \d+ of \d+ accepted)(?: in ([\d.]+) s)?"
 )
 _LAST = {"checked", "evaluated", "released", "taken", "bound"}
 """Steps that several nodes take: the last one counts. Of the others there is one, or the first counts."""

@@ -5,7 +5,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from veil.runtime.machine.leftovers import cgroup_roots
+from veil.host.runtime.machine.leftovers import cgroup_roots
 
 LOOK_S = 0.01
 LOOKING_SHARE = 0.02

@@ -28,18 +28,18 @@ import psutil
 
 from bench.mesh.wires import Wire, wires
 from bench.wireguard import tunnel
-from veil.agent.network.firewall import Attached, gateway_of
-from veil.agent.network.networks import networks_in
-from veil.agent.network.own_block import OwnBlock
-from veil.agent.plan.network_spec import Network
-from veil.identity import Identity
-from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import issue_ticket
-from veil.settings.values import USUAL_POD_NETWORK
-from veil.types import ClusterId, Generation, ReplicaKey, namespace_of
-from veil.wire.codec import encode
-from veil.wire.objects import object_id
+from veil.base.identity import Identity
+from veil.base.settings.values import USUAL_POD_NETWORK
+from veil.base.types import ClusterId, Generation, ReplicaKey, namespace_of
+from veil.host.agent.network.firewall import Attached, gateway_of
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.network.own_block import OwnBlock
+from veil.host.agent.plan.network_spec import Network
+from veil.host.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import object_id
 
 SUBNET = IPv4Network("10.88.0.0/24")
 PLUGINS = Path("/usr/lib/cni")
@@ -137,7 +137,7 @@ def processes(nodes: Sequence[Node]) -> Iterator[list[psutil.Process]]:
     for node in nodes:
         arguments = [str(node.directory / STATE), str(node.directory / "peer.key"), str(gateway_of(SUBNET)), f"0.0.0.0:{DOOR}"]
         with node.wire.inside():
-            started.append(subprocess.Popen([sys.executable, "-m", "veil.services.carrier.process", *arguments]))
+            started.append(subprocess.Popen([sys.executable, "-m", "veil.host.services.carrier.process", *arguments]))
     try:
         yield [psutil.Process(one.pid) for one in started]
     finally:

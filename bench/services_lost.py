@@ -26,12 +26,12 @@ from pathlib import Path
 
 from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
-from veil.agent.network.firewall import gateway_of
-from veil.services.carrier.connections import NO_ANSWER
-from veil.services.state import LOG, STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.tickets import issue_ticket
-from veil.types import ReplicaKey, namespace_of
-from veil.wire.codec import encode
+from veil.base.types import ReplicaKey, namespace_of
+from veil.host.agent.network.firewall import gateway_of
+from veil.host.services.carrier.connections import NO_ANSWER
+from veil.host.services.state import LOG, STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
 
 AT_ONCE = 8
 OPEN = 20
@@ -113,7 +113,7 @@ class Carrier(Node):
     def start(self) -> None:
         arguments = [str(self.directory / STATE), str(self.directory / "peer.key"), str(gateway_of(SUBNET)), f"0.0.0.0:{DOOR}"]
         with self.wire.inside():
-            self._processes.append(subprocess.Popen([sys.executable, "-m", "veil.services.carrier.process", *arguments]))
+            self._processes.append(subprocess.Popen([sys.executable, "-m", "veil.host.services.carrier.process", *arguments]))
 
     def kill(self) -> None:
         for process in self._processes:

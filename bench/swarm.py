@@ -12,10 +12,10 @@ from pathlib import Path
 from bench.mesh.wires import Wires
 from tests.integration.runtime import private_dockerd
 from veil.errors import NodeUnavailable
-from veil.runtime import daemon
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.docker import DockerRuntime
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime import daemon
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.docker import DockerRuntime
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 COMMAND_DEADLINE_S = 60.0
 BRIDGE, BRIDGE_ADDRESS = "docker0", "172.17.0.1/16"

@@ -21,15 +21,15 @@ from bench.apply import interrupt_once
 from bench.kubernetes import cluster as kubernetes
 from bench.mesh.wires import wires
 from bench.rounds import Cluster
-from veil.chain.endpoints.rpc import Rpc
+from veil.base.types import Secret
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 from veil.client.api import ApiClient
 from veil.client.kinds import PODS, TASKPOOLS, Obj
 from veil.client.kubeconfig import KubeConfig, load
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
+from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ContainerFailed
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Secret
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 NAMESPACE = "default"
 TASK_DEADLINE_S = 300.0

@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-from veil.chain import reverts
+from veil.cluster.chain import reverts
 
 ROOT = Path(__file__).parents[1]
 SOURCES = ROOT / "contracts" / "src"
@@ -55,7 +55,7 @@ def _roles(source: str) -> str:
     rows += [(f"`{name}`", _comment(comment)) for comment, name, _ in sorted(_ROLE.findall(source), key=lambda found: found[1])]
     known = {row[0].strip("`") for row in rows}
     if known != set(reverts.ROLES):
-        raise SystemExit(f"roles of the sources and of veil.chain.reverts differ: {known ^ set(reverts.ROLES)}")
+        raise SystemExit(f"roles of the sources and of veil.cluster.chain.reverts differ: {known ^ set(reverts.ROLES)}")
     text = "A role's id is keccak256 of its name. `initialize` gives its argument all roles except `REQUESTER`. In a cluster of several\n"
     text += "organisations, give all except `GUARDIAN` to a timelock. You can create further roles to own namespaces (`setRoleAdmin`).\n"
     return "## Roles\n\n" + text + "\n" + _table(("role", "holders"), rows)

@@ -18,7 +18,7 @@ import kopf
 from veil.client.api import ApiClient
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid
-from veil.rollout.instance import PLAN_HEADER
+from veil.model.rollout.instance import PLAN_HEADER
 
 SOCKET_VARIABLE = "VEIL_CONTROLLERS_SOCKET"
 EVERYBODY_VARIABLE = "VEIL_EVERYBODY_SOCKET"

@@ -1,8 +1,8 @@
 """The CronJob controller begins a run, which is a Workload, whenever one is due, and deletes old ones.
 
-:func:`veil.rollout.runs.step` decides what to do; this module decides when to ask it, and carries out the answer. Only the first
-home node that is alive is shown the CronJobs of a namespace, so it alone begins runs. If two nodes act for a moment, both create
-the same run, and the second gets AlreadyExists.
+:func:`veil.model.rollout.runs.step` decides what to do; this module decides when to ask it, and carries out the answer. Only the
+first home node that is alive is shown the CronJobs of a namespace, so it alone begins runs. If two nodes act for a moment, both
+create the same run, and the second gets AlreadyExists.
 """
 
 import contextlib
@@ -14,14 +14,14 @@ from typing import Any, NamedTuple, Protocol
 
 import kopf
 
+from veil.base.concurrency.work_queue import RetryPauses, WorkQueue
+from veil.base.types import rfc3339
 from veil.client.kinds import CRONJOBS, GROUP, VERSION, WORKLOADS, Obj, Resource
-from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import AlreadyExists, Conflict, NotFound
-from veil.manifest.kubernetes.cronjobs import workload_for
-from veil.manifest.values.cron import CronSchedule
-from veil.manifest.withheld import withheld_from
-from veil.rollout.runs import LABEL_CRONJOB, Run, next_run_name, run_name, run_of, step
-from veil.types import rfc3339
+from veil.model.manifest.kubernetes.cronjobs import workload_for
+from veil.model.manifest.values.cron import CronSchedule
+from veil.model.manifest.withheld import withheld_from
+from veil.model.rollout.runs import LABEL_CRONJOB, Run, next_run_name, run_name, run_of, step
 
 log = logging.getLogger(__name__)
 

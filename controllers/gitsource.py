@@ -1,9 +1,9 @@
 """The GitSource controller follows repositories, so that what the newest commit describes is what runs.
 
-:mod:`veil.gitops.sync` does the syncing, and this module decides when: at once for a source that is new or was changed, then at
-its interval, and with growing pauses after failures. Each source is followed by itself, so that a slow server holds up no other.
-A sync can be cut off anywhere, by a change of its source as well as by the end of the process: the next one finds what is left to
-do.
+:mod:`veil.features.gitops.sync` does the syncing, and this module decides when: at once for a source that is new or was changed,
+then at its interval, and with growing pauses after failures. Each source is followed by itself, so that a slow server holds up no
+other. A sync can be cut off anywhere, by a change of its source as well as by the end of the process: the next one finds what is
+left to do.
 
 Against any Kubernetes API that has Veil's kinds, with the kubeconfig that ``KUBECONFIG`` names:
 
@@ -23,20 +23,20 @@ from typing import Any, NamedTuple
 
 import kopf
 
+from veil.base.concurrency.loops import Backoff, jittered
+from veil.base.concurrency.work_queue import WorkQueue
+from veil.base.settings.values import hosts, paths
+from veil.base.types import Random, SystemRandom, metadata_of, rfc3339
 from veil.client import kubeconfig
 from veil.client.api import ApiClient
 from veil.client.kinds import GITSOURCES, GROUP, VERSION, Obj
-from veil.concurrency.loops import Backoff, jittered
-from veil.concurrency.work_queue import WorkQueue
 from veil.errors import InvalidInput
-from veil.gitops.cluster import Cluster, SyncApi, owned_by
-from veil.gitops.deletion import SourceDeletion
-from veil.gitops.sync import Syncer
-from veil.gitops.unforeseen import as_veil_error
-from veil.kube_rules.duration import parse_duration
-from veil.manifest.withheld import withheld_from
-from veil.settings.values import hosts, paths
-from veil.types import Random, SystemRandom, metadata_of, rfc3339
+from veil.features.gitops.cluster import Cluster, SyncApi, owned_by
+from veil.features.gitops.deletion import SourceDeletion
+from veil.features.gitops.sync import Syncer
+from veil.features.gitops.unforeseen import as_veil_error
+from veil.model.kube_rules.duration import parse_duration
+from veil.model.manifest.withheld import withheld_from
 
 log = logging.getLogger(__name__)
 
@@ -162,7 +162,7 @@ def _controller(memo: kopf.Memo) -> GitSourceController:
     ``memo.client``, ``memo.everybody`` and ``memo.folder`` come from ``connection.py`` where a node has started the controllers.
     """
     if "gitsources" not in memo:
-        from veil.gitops.fetch.repositories import Repositories
+        from veil.features.gitops.fetch.repositories import Repositories
 
         sources = memo.get("client") or _own_client()
         everybody = memo.get("everybody") or sources

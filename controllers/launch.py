@@ -16,8 +16,8 @@ import signal
 import sys
 from pathlib import Path
 
-from veil.output.log_format import Lines
-from veil.processes import memory
+from veil.base.output.log_format import Lines
+from veil.base.processes import memory
 
 with memory.without_authorities():  # the controllers reach only their node; a child process fetches from Git
     import kopf

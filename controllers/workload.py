@@ -1,8 +1,8 @@
 """The Workload controller makes and removes Instances until they are what their Workload asks for.
 
-:func:`veil.rollout.plan.next_step` decides what to do, and this module decides when to ask it: at an event of a Workload, at an
-event of one of its Instances that can change the plan, when an Instance has been ready for long enough, and in a periodic sweep.
-The sweep also finds changes whose events were lost with a watch, and Instances whose Workload is gone.
+:func:`veil.model.rollout.plan.next_step` decides what to do, and this module decides when to ask it: at an event of a Workload,
+at an event of one of its Instances that can change the plan, when an Instance has been ready for long enough, and in a periodic
+sweep. The sweep also finds changes whose events were lost with a watch, and Instances whose Workload is gone.
 
 Status is not written here: the node computes a Workload's status from its Instances.
 """
@@ -16,14 +16,14 @@ from typing import Any, NamedTuple, Protocol
 
 import kopf
 
+from veil.base.concurrency.work_queue import RetryPauses, WorkQueue
+from veil.base.types import metadata_of
 from veil.client.kinds import GROUP, INSTANCES, VERSION, WORKLOADS, Obj, Resource
-from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import AlreadyExists, Conflict, NotFound
-from veil.rollout.instance import desired_and_observed, desired_of, new_instance, observed_of, settles_s
-from veil.rollout.names import LABEL_WORKLOAD
-from veil.rollout.plan import is_steady, next_step
-from veil.rollout.state import TERMINATING
-from veil.types import metadata_of
+from veil.model.rollout.instance import desired_and_observed, desired_of, new_instance, observed_of, settles_s
+from veil.model.rollout.names import LABEL_WORKLOAD
+from veil.model.rollout.plan import is_steady, next_step
+from veil.model.rollout.state import TERMINATING
 
 log = logging.getLogger(__name__)
 

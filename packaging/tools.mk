@@ -37,7 +37,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
 	@touch $@
 
-.setup/kernel: $(wildcard veil/fhe/kernel/*.[ch]) veil/fhe/kernel/build.py veil/fhe/kernel/instruction_sets.py .setup/venv
+.setup/kernel: $(wildcard veil/secrecy/fhe/kernel/*.[ch]) veil/secrecy/fhe/kernel/build.py veil/secrecy/fhe/kernel/instruction_sets.py .setup/venv
 	@$(BIN)/veil evaluator install
 	@touch $@
 

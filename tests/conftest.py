@@ -15,11 +15,11 @@ import pytest
 from hypothesis.internal.conjecture import providers
 from looptime._internal import plugin as looptime_plugin
 
-import veil.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
+import veil.cluster.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
 from tests import seeds
 from tests.guardian.runs import Run, begin
 from tests.slowness import SLOWDOWN
-from veil.processes.memory import collect_rarely
+from veil.base.processes.memory import collect_rarely
 
 if TYPE_CHECKING:
     from tests.doubles.api import FakeNode

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from veil.runtime.machine.detached import identify
+from veil.host.runtime.machine.detached import identify
 
 
 def first_process(pids: Iterable[int]) -> int | None:

@@ -23,7 +23,7 @@ test-channel: setup ## a cluster with a state channel on a chain of slow blocks 
 	@VEIL_TEST_CHANNEL=yes $(PYTEST) tests/e2e/test_channel.py
 
 test-weekend: setup ## a standby channel in virtual time: three days with 2,000 changes, and 40 histories of short standstills (five minutes)
-	@VEIL_TEST_STANDSTILLS=40 $(PYTEST) tests/unit/channel/standby/test_weekend.py
+	@VEIL_TEST_STANDSTILLS=40 $(PYTEST) tests/unit/cluster/channel/standby/test_weekend.py
 
 test-renewal: setup ## a cluster renews its keys three times by itself, with a dealer killed, while it places workloads (a quarter of an hour)
 	@VEIL_TEST_RENEWAL=yes $(PYTEST) -s tests/e2e/placement/test_key_renewal.py
@@ -153,13 +153,13 @@ soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a f
 
 soak-rounds: setup ## thousands of histories of placement rounds, in virtual time (half an hour; SEED= replays, HISTORIES= fewer)
 	@$(FRESH) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 \
-		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
-		tests/unit/placement/histories/test_bindings.py tests/unit/placement/histories/test_marks.py tests/unit/placement/histories/test_rotation.py \
-		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py \
-		tests/unit/placement/lying/test_gains.py tests/unit/placement/takeovers/test_faults.py
+		tests/unit/secrecy/placement/histories/test_simulated.py tests/unit/secrecy/placement/histories/test_liars.py \
+		tests/unit/secrecy/placement/histories/test_bindings.py tests/unit/secrecy/placement/histories/test_marks.py tests/unit/secrecy/placement/histories/test_rotation.py \
+		tests/unit/secrecy/placement/histories/test_groups.py tests/unit/secrecy/placement/histories/test_trials.py tests/unit/secrecy/placement/histories/test_apart.py \
+		tests/unit/secrecy/placement/lying/test_gains.py tests/unit/secrecy/placement/takeovers/test_faults.py
 
 soak-waiting: setup ## 16 nodes, 100 placements a day and five replicas that fit nowhere, in virtual time (minutes for each day; DAYS= more)
-	@VEIL_SIM_HOURS=$$((24 * $${DAYS:-2})) nice $(PYTEST) -s --timeout 0 tests/unit/placement/histories/test_waiting.py -k sixteen_nodes
+	@VEIL_SIM_HOURS=$$((24 * $${DAYS:-2})) nice $(PYTEST) -s --timeout 0 tests/unit/secrecy/placement/histories/test_waiting.py -k sixteen_nodes
 
 SOAK_MESH_MINUTES ?= 60
 SOAK_MESH_LOSS ?= 10

@@ -20,12 +20,12 @@ from pathlib import Path
 
 from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, Node, attached, cpu_s, processes, swallow, wait_for
-from veil.services.pod_addresses import block_at
-from veil.services.state import ServiceAddress, Space
-from veil.services.tickets import issue_ticket
-from veil.settings.values import USUAL_POD_NETWORK
-from veil.wire.codec import encode
-from veil.wire.objects import namespace_id
+from veil.base.settings.values import USUAL_POD_NETWORK
+from veil.host.services.pod_addresses import block_at
+from veil.host.services.state import ServiceAddress, Space
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import namespace_id
 
 RANK = Path(__file__).with_name("rank.py")
 DDP_BUCKET_MIB = 25

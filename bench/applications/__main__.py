@@ -43,7 +43,7 @@ def _results(checked: list[Checked], paths: dict[str, Path], arguments: argparse
         yield from checked
         return
     from bench.applications.applied import applied
-    from veil.dev.layout import Layout
+    from veil.cli.dev_cluster.layout import Layout
 
     yield from (one for one in checked if not one.is_taken)
     taken = [one for one in checked if one.is_taken]

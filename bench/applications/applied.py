@@ -13,19 +13,19 @@ from msgspec.structs import replace
 
 from bench.applications.checked import Checked, manifests, objects
 from bench.applications.stand_ins import StandIns
+from veil.base.settings.loading import load_settings
+from veil.base.types import Obj
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 from veil.cli.main import run
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import INSTANCES, NAMESPACES, WORKLOADS
 from veil.client.kubeconfig import load
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.manifest.ending import is_to_end
-from veil.manifest.kubernetes.cronjobs import workload_for
+from veil.host.runtime.images.busybox import busybox_layer, write_image
+from veil.model.manifest.ending import is_to_end
+from veil.model.manifest.kubernetes.cronjobs import workload_for
 from veil.node.runtimes import make_image_store
-from veil.runtime.images.busybox import busybox_layer, write_image
-from veil.settings.loading import load_settings
-from veil.types import Obj
 
 LOOK_S = 0.25
 GONE_DEADLINE_S = 60.0

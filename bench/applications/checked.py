@@ -4,11 +4,11 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base.types import Obj
 from veil.cli.objects.convert import converted, printed
 from veil.errors import FieldError, ManifestInvalid
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import read
-from veil.types import Obj
+from veil.model.manifest.schemas import ANCHORED_KINDS
+from veil.model.manifest.validation.validate import read
 
 SETS = Path(__file__).parent / "sets"
 

@@ -12,16 +12,16 @@ import json
 import sys
 from pathlib import Path
 
-from veil.agent.machine import capacity
+from veil.base.settings.loading import ENV_FILE
+from veil.base.types import Figures
+from veil.cli.dev_cluster import start, up
+from veil.cli.dev_cluster.layout import ClusterRecord, Layout
+from veil.cli.dev_cluster.processes import spawn
+from veil.cli.dev_cluster.settings import DevPlan
+from veil.cli.dev_cluster.steps import Steps
 from veil.cli.main import run
-from veil.dev import start, up
-from veil.dev.layout import ClusterRecord, Layout
-from veil.dev.processes import spawn
-from veil.dev.settings import DevPlan
-from veil.dev.steps import Steps
-from veil.runtime.machine.mounts import mount_tmpfs
-from veil.settings.loading import ENV_FILE
-from veil.types import Figures
+from veil.host.agent.machine import capacity
+from veil.host.runtime.machine.mounts import mount_tmpfs
 
 NODES = 3
 NFS_BYTES = 1 << 20
@@ -56,7 +56,7 @@ def main() -> None:
 
 
 def _start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
-    """In the place of :func:`veil.dev.nodes.start_node`."""
+    """In the place of :func:`veil.cli.dev_cluster.nodes.start_node`."""
     directory = layout.node(name)
     said = (directory / ENV_FILE).read_text()
     mounts = {f"{NFS_SERVER}:/export/{name}": directory / "nfs" / name for name in NFS_EXPORTS}

@@ -9,7 +9,7 @@ import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from veil.types import Obj
+from veil.base.types import Obj
 
 PROGRAM = "/stand-in"
 PAGES, SERVING = "/pages", "/serving"

@@ -29,23 +29,23 @@ import msgspec
 from bench import channel
 from bench.chain import channel as chain_channel
 from bench.chain import steps as chain_steps
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import LogEntry, Rpc
-from veil.chain.events.projector import follow
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.ports import ENVELOPE_MAX_BYTES
-from veil.chain.transactions.object_batches import OBJECTS_MAX
-from veil.chain.transactions.receipts import SentReceipt
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity
-from veil.runtime.daemon import why_unavailable as unavailable
-from veil.store.projection import Projection
-from veil.types import Address, ObjectId, namespace_of
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo, prove_possession
-from veil.wire.objects import KINDS, DemandEnvelope, demand_id, encode_envelope, object_id
-from veil.wire.signed import sign
+from veil.base.identity import Identity
+from veil.base.types import Address, ObjectId, namespace_of
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import LogEntry, Rpc
+from veil.cluster.chain.events.projector import follow
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.ports import ENVELOPE_MAX_BYTES
+from veil.cluster.chain.transactions.object_batches import OBJECTS_MAX
+from veil.cluster.chain.transactions.receipts import SentReceipt
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.host.runtime.daemon import why_unavailable as unavailable
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import NodeInfo, prove_possession
+from veil.model.wire.objects import KINDS, DemandEnvelope, demand_id, encode_envelope, object_id
+from veil.model.wire.signed import sign
 
 FEW, MANY = 10, 1_000
 SYNCED = 10_000

@@ -22,17 +22,17 @@ from typing import Any
 import aiohttp
 from aiohttp import web
 
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.events.pace import GAPS_KEPT
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.ports import EMPTY_HEAD, BlockEvents
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity, peer_id_text
-from veil.settings.loading import write_settings
-from veil.types import Address
-from veil.wire.nodes import prove_possession
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.base.types import Address
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.events.pace import GAPS_KEPT
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.wire.nodes import prove_possession
 
 SETTLING_BLOCKS = GAPS_KEPT + 3
 """Until the blocks of the registration, which came when they liked, are forgotten."""

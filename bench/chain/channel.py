@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Any
 
-from veil.chain.contract import calldata
-from veil.channel.contract import ARTIFACT, SPACING_S, channel_creation
-from veil.channel.signatures import ChannelSignatures
-from veil.types import SHARDS, Address, NamespaceId
-from veil.wire.channel import Update
-from veil.wire.codec import digest
+from veil.base.types import SHARDS, Address, NamespaceId
+from veil.cluster.chain.contract import calldata
+from veil.cluster.channel.contract import ARTIFACT, SPACING_S, channel_creation
+from veil.cluster.channel.signatures import ChannelSignatures
+from veil.model.wire.channel import Update
+from veil.model.wire.codec import digest
 
 MEANINGS = {
     "channel_anchor": "`VeilChannel.anchor`: one root over all updates since the last anchor",

@@ -14,11 +14,11 @@ from pathlib import Path
 
 from bench.chain.member_machines import MemberMachine, member_machines
 from bench.chain.members import processor_s, stored_bytes
-from veil.chain.transactions.keystore import open_signer
-from veil.members_chain.programs.comet_setup import BlockPace
-from veil.members_chain.rules.blocks import IDLE_S
-from veil.members_chain.service import ChainService
-from veil.store.terms import TERM_S
+from veil.cluster.chain.transactions.keystore import open_signer
+from veil.cluster.members_chain.programs.comet_setup import BlockPace
+from veil.cluster.members_chain.rules.blocks import IDLE_S
+from veil.cluster.members_chain.service import ChainService
+from veil.model.store.terms import TERM_S
 
 YEAR_S = 365 * 86_400
 YEAR_BLOCKS = YEAR_S // IDLE_S + YEAR_S // TERM_S

@@ -14,10 +14,10 @@ import psutil
 from eth_abi.abi import encode as abi_encode
 from eth_utils.abi import event_abi_to_log_topic
 
-from veil.chain import artifacts
-from veil.chain.contract import calldata, routine_calldata
-from veil.chain.endpoints.rpc import LogEntry
-from veil.chain.events import logs
+from veil.cluster.chain import artifacts
+from veil.cluster.chain.contract import calldata, routine_calldata
+from veil.cluster.chain.endpoints.rpc import LogEntry
+from veil.cluster.chain.events import logs
 
 TURNS = 7
 CALLS = 50
@@ -44,7 +44,7 @@ def compare(name: str, without: Callable[[], object], with_web3: Callable[[], ob
 
 
 def compare_events() -> None:
-    from veil.chain.provider import connect
+    from veil.cluster.chain.provider import connect
 
     abi: Any = next(item for item in artifacts.load("VeilRegistry").abi if item.get("name") == "ObjectApplied")
     samples = {"bytes": bytes(500), "bytes32": bytes(32), "address": bytes(20)}
@@ -61,7 +61,7 @@ def compare_events() -> None:
 
 def main() -> None:
     importlib.import_module("veil.node.node")
-    for module in ("veil.chain.accounts", "veil.chain.provider", "jsonschema"):
+    for module in ("veil.cluster.chain.accounts", "veil.cluster.chain.provider", "jsonschema"):
         measure_import(module)
     call = ("applyObject", 1, bytes(32), 1, bytes(500), 0)
     compare("encode a write", partial(routine_calldata, *call), partial(calldata, *call))

@@ -14,26 +14,26 @@ import psutil
 from msgspec.structs import replace
 
 from bench.mesh.wires import Wire
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import free_port
-from veil.chain.organisations.council import Council
-from veil.chain.organisations.founding import FoundedRegistry, Founder, found_registry, registry_address
-from veil.chain.organisations.requests import JoinKind, JoinTerms, sign_request
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import free_port
+from veil.cluster.chain.organisations.council import Council
+from veil.cluster.chain.organisations.founding import FoundedRegistry, Founder, found_registry, registry_address
+from veil.cluster.chain.organisations.requests import JoinKind, JoinTerms, sign_request
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.founding import make_genesis, prepare
+from veil.cluster.members_chain.programs.comet import CometClient
+from veil.cluster.members_chain.programs.comet_setup import comet_id
+from veil.cluster.members_chain.programs.geth import GethClient
+from veil.cluster.members_chain.programs.install import FOLDERS, PINNED
+from veil.cluster.members_chain.rules.genesis import Genesis
+from veil.cluster.members_chain.status import ChainStatus, chain_status
 from veil.errors import ChainUnavailable
-from veil.identity import Identity
-from veil.members_chain.files import ChainFiles
-from veil.members_chain.founding import make_genesis, prepare
-from veil.members_chain.programs.comet import CometClient
-from veil.members_chain.programs.comet_setup import comet_id
-from veil.members_chain.programs.geth import GethClient
-from veil.members_chain.programs.install import FOLDERS, PINNED
-from veil.members_chain.rules.genesis import Genesis
-from veil.members_chain.status import ChainStatus, chain_status
-from veil.types import Generation
-from veil.wire.compatibility import OWN_CHAIN_KEYS
-from veil.wire.objects import KINDS, object_id
-from veil.wire.policy import NEW_CLUSTER, ClusterPolicy
+from veil.model.wire.compatibility import OWN_CHAIN_KEYS
+from veil.model.wire.objects import KINDS, object_id
+from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy
 
 PROGRAMS = os.environ.get(FOLDERS) or os.pathsep.join(str(Path(__file__).parents[2] / ".setup" / name / "bin") for name in PINNED)
 PATIENCE_S = 180.0

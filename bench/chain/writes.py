@@ -22,11 +22,11 @@ from web3 import HTTPProvider, Web3
 
 from bench.apply import interrupt_once
 from bench.rounds import Cluster
+from veil.base.types import Obj
+from veil.cli.dev_cluster.layout import ORGANISATIONS, Layout
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_SECRETS, DEPLOYMENTS, NAMESPACES, WORKLOADS, Resource
-from veil.dev.layout import ORGANISATIONS, Layout
-from veil.types import Obj
-from veil.wire.objects import namespace_id
+from veil.model.wire.objects import namespace_id
 
 SIDES = HIDDEN, PUBLIC = "Hidden", "Public"
 

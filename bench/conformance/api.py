@@ -16,13 +16,13 @@ from bench.conformance.verdict import Expected, judged
 from bench.kubernetes.image import CHECKOUT
 from bench.kubernetes.machine import SEARCH_PATH
 from tests.e2e.cluster.dev_cluster import Cluster
+from veil.cli.dev_cluster.down import down
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.settings import DevPlan
+from veil.cli.dev_cluster.steps import Steps
+from veil.cli.dev_cluster.up import up
 from veil.cli.nodes import image
-from veil.dev.down import down
-from veil.dev.layout import Layout
-from veil.dev.settings import DevPlan
-from veil.dev.steps import Steps
-from veil.dev.up import up
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 PAGE = CHECKOUT / "docs/reference/conformance.md"
 LOGS = CHECKOUT / ".artifacts/conformance-api"

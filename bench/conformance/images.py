@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bench.kubernetes.image import CHECKOUT
 from tests.programs.images import archive_of, layer_with
-from veil.types import Obj
+from veil.base.types import Obj
 
 BUILT = CHECKOUT / ".setup/conformance"
 CURL = Path("/usr/bin/curl")

@@ -72,5 +72,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
-    logging.getLogger("veil.placement.winner.holdings").setLevel(logging.ERROR)  # a holder whose renewals are left out warns
+    logging.getLogger("veil.secrecy.placement.winner.holdings").setLevel(
+        logging.ERROR
+    )  # a holder whose renewals are left out warns
     sys.exit(main())

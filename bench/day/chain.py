@@ -5,16 +5,16 @@ from dataclasses import replace
 from typing import Any
 
 from bench.day.costs import BLOCK_S
-from veil.placement.effects import Append
-from veil.placement.ports import Asker
-from veil.store.rows import LogRow, NodeRow, NodeRows, ObjectRow
-from veil.store.terms import term_of
-from veil.types import Address, Clock, Digest, ObjectId, PeerId, Term
-from veil.wire import compatibility
-from veil.wire.codec import sha256
-from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import Envelope
-from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy
+from veil.base.types import Address, Clock, Digest, ObjectId, PeerId, Term
+from veil.model.store.rows import LogRow, NodeRow, NodeRows, ObjectRow
+from veil.model.store.terms import term_of
+from veil.model.wire import compatibility
+from veil.model.wire.codec import sha256
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.objects import Envelope
+from veil.model.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy
+from veil.secrecy.placement.effects import Append
+from veil.secrecy.placement.ports import Asker
 
 POLICY = ClusterPolicy(
     terms="hours",
@@ -27,7 +27,7 @@ POLICY = ClusterPolicy(
 
 
 class SharedChain:
-    """Implements :class:`veil.placement.ports.ClusterView`. ``changes`` counts everything that was written."""
+    """Implements :class:`veil.secrecy.placement.ports.ClusterView`. ``changes`` counts everything that was written."""
 
     def __init__(self, clock: Clock, key_epoch: KeyEpoch, owner: Address) -> None:
         self.changes = 0

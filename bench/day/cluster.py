@@ -17,17 +17,17 @@ from bench.day.node import CIRCUITS, COMMITTEE, SETTINGS, Node, Surroundings, ke
 from bench.day.replicas import Replicas
 from bench.day.silence import FOR_EVER, set_announced, set_renewed
 from bench.day.timeline import Timeline
-from tests.unit.placement.simulator import doubles
-from veil.identity import Identity
-from veil.placement import effects as asks
-from veil.placement.rules.ranking import Ranking, shard_of
-from veil.placement.settings import SILENT_LEASES
-from veil.store.journal import Journal
-from veil.store.terms import TERM_S
-from veil.types import SHARDS, Address, Figures, ObjectId, PeerId, ReplicaKey, Shard
-from veil.wire.codec import encode, sha256
-from veil.wire.peers.status import HeldRecords, StatusAck
-from veil.wire.placement.rounds import InstanceStatus
+from tests.unit.secrecy.placement.simulator import doubles
+from veil.base.identity import Identity
+from veil.base.types import SHARDS, Address, Figures, ObjectId, PeerId, ReplicaKey, Shard
+from veil.model.store.journal import Journal
+from veil.model.store.terms import TERM_S
+from veil.model.wire.codec import encode, sha256
+from veil.model.wire.peers.status import HeldRecords, StatusAck
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.secrecy.placement import effects as asks
+from veil.secrecy.placement.rules.ranking import Ranking, shard_of
+from veil.secrecy.placement.settings import SILENT_LEASES
 
 T = TypeVar("T")
 

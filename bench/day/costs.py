@@ -1,6 +1,6 @@
 """Holds the times that the simulation assumes. Those of circuits are from docs/internals/measured.md."""
 
-from veil.fhe.circuits.spec import CircuitSpec, lookups
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, lookups
 
 LOOKUP_CPU_S = 0.023
 CHOICE_CPU_S = 2.1

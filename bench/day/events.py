@@ -9,9 +9,9 @@ from bench.day.cluster import Cluster
 from bench.day.costs import DETECTION_S
 from bench.day.node import COMMITTEE, SETTINGS, Node
 from bench.day.workloads import Workload, Workloads
+from veil.base.types import Address, Figures, ObjectId
+from veil.model.wire.objects import REPLICAS_MAX
 from veil.node.peers.down_marks import MARKS
-from veil.types import Address, Figures, ObjectId
-from veil.wire.objects import REPLICAS_MAX
 
 GIB = 1 << 30
 NODE = Figures(cpu_milli=16_000, memory_bytes=64 * GIB, disk_bytes=512 * GIB, gpu_count=0)

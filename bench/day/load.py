@@ -8,7 +8,7 @@ from bench.day.cluster import Cluster
 from bench.day.node import SETTINGS, Node
 from bench.growth import REPLICAS_EACH, home_load
 from bench.made_up import in_virtual_time
-from veil.types import Shard
+from veil.base.types import Shard
 
 LEFT_OUT = "left out"
 

@@ -8,14 +8,14 @@ from random import Random
 from msgspec import structs
 
 from tests.doubles.fhe import FakeEvaluator
-from tests.unit.placement.simulator import doubles
-from veil.fhe.circuits.spec import epoch_circuits
-from veil.placement.core import Core
-from veil.placement.local import Local
-from veil.placement.ports import CapacityPort, ClusterView, PlacementJournal
-from veil.placement.settings import LAN
-from veil.types import Address, Clock, Figures, PeerId, ReplicaKey, Shard
-from veil.wire.nodes import CircuitInfo, KeyEpoch
+from tests.unit.secrecy.placement.simulator import doubles
+from veil.base.types import Address, Clock, Figures, PeerId, ReplicaKey, Shard
+from veil.model.wire.nodes import CircuitInfo, KeyEpoch
+from veil.secrecy.fhe.circuits.spec import epoch_circuits
+from veil.secrecy.placement.core import Core
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.ports import CapacityPort, ClusterView, PlacementJournal
+from veil.secrecy.placement.settings import LAN
 
 SETTINGS = replace(LAN, cover_tick_s=0.0)
 COMMITTEE, THRESHOLD = 5, 3

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from bench.day.timeline import Timeline
-from veil.placement.ports import WantedReplica
-from veil.placement.rules.ranking import shard_of
-from veil.types import PeerId, ReplicaKey, Shard
+from veil.base.types import PeerId, ReplicaKey, Shard
+from veil.secrecy.placement.ports import WantedReplica
+from veil.secrecy.placement.rules.ranking import shard_of
 
 
 @dataclass(frozen=True, slots=True)

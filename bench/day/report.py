@@ -10,7 +10,7 @@ from typing import Any
 from bench.day.events import Day
 from bench.day.load import busiest
 from bench.day.replicas import Placement
-from veil.types import ReplicaKey
+from veil.base.types import ReplicaKey
 
 SUSTAINED_MINUTES = 5
 

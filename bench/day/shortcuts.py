@@ -7,13 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.unit.placement.simulator import doubles
-from veil import identity
-from veil.placement import messages
-from veil.placement.rules.draws import CandidateDraws
-from veil.types import PeerId
-from veil.wire import signed
-from veil.wire.codec import decode
+from tests.unit.secrecy.placement.simulator import doubles
+from veil.base import identity
+from veil.base.types import PeerId
+from veil.model.wire import signed
+from veil.model.wire.codec import decode
+from veil.secrecy.placement import messages
+from veil.secrecy.placement.rules.draws import CandidateDraws
 
 MESSAGES_REMEMBERED = 4096
 BOX_BYTES = 48

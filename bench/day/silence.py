@@ -7,7 +7,7 @@ it last. So leases end, and members count holders off, when they would with ever
 from collections.abc import Iterable
 
 from bench.day.node import Node
-from veil.types import ReplicaKey
+from veil.base.types import ReplicaKey
 
 FOR_EVER = float("inf")
 

@@ -6,7 +6,7 @@ from itertools import count
 from typing import Any
 
 from tests.doubles.clocks import HandClock
-from veil.store.terms import TERM_S
+from veil.model.store.terms import TERM_S
 
 START_S = 500_000 * TERM_S - 300.0
 """Five minutes before a term ends, so that the shortest run has two."""

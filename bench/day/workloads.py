@@ -8,15 +8,15 @@ from msgspec import structs
 
 from bench.day.cluster import Cluster
 from bench.day.node import SETTINGS, THRESHOLD
-from tests.unit.placement.simulator import doubles
-from veil.placement.ports import WantedReplica
-from veil.placement.rules.ranking import shard_of
-from veil.rollout.plan import next_step
-from veil.rollout.state import Desired, Observed
-from veil.store.rows import ObjectRow
-from veil.types import Figures, Generation, ObjectId, ReplicaKey
-from veil.wire.objects import encode_envelope, read_envelope
-from veil.wire.steering import Steering
+from tests.unit.secrecy.placement.simulator import doubles
+from veil.base.types import Figures, Generation, ObjectId, ReplicaKey
+from veil.model.rollout.plan import next_step
+from veil.model.rollout.state import Desired, Observed
+from veil.model.store.rows import ObjectRow
+from veil.model.wire.objects import encode_envelope, read_envelope
+from veil.model.wire.steering import Steering
+from veil.secrecy.placement.ports import WantedReplica
+from veil.secrecy.placement.rules.ranking import shard_of
 
 GENERATION = Generation(1)
 """No template changes."""

@@ -11,8 +11,8 @@ from tenacity import Retrying, retry_if_not_result, stop_after_delay, wait_fixed
 
 from bench.inside.workloads import PODS, PROBE, objects
 from bench.virtual_node.clusters import is_ready
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 Facts = dict[str, dict[str, str]]
 """The values by case and name."""

@@ -3,8 +3,8 @@
 import random
 from pathlib import Path
 
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 PROBE = ["sh", "/probe/probe.sh"]
 PODS = {"pod": 1, "named": 1, "deployment": 1, "set": 2, "daemon": 1, "job": 1, "indexed": 2, "cron": 1}

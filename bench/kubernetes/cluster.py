@@ -21,8 +21,8 @@ from bench.kubernetes.machine import COMMAND_DEADLINE_S, SEARCH_PATH, Kubernetes
 from bench.kubernetes.router import RoutedWires
 from bench.mesh.wires import Wires
 from veil.errors import NodeUnavailable
-from veil.runtime import daemon
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, busybox_layer, write_image
+from veil.host.runtime import daemon
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, busybox_layer, write_image
 
 NODES = 2
 START_DEADLINE_S = 240.0

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from bench.kubernetes.cluster import Kubernetes
 from bench.kubernetes.machine import KubernetesMachine
-from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
 
 CHECKOUT = Path(__file__).parents[2]
 LAYOUT = "dist/image"

@@ -16,9 +16,9 @@ import psutil
 
 from bench.mesh.wires import Wire
 from veil.errors import NodeUnavailable
-from veil.runtime.daemon import cgroup_of
-from veil.runtime.machine import leftovers
-from veil.runtime.machine.programs import search_path
+from veil.host.runtime.daemon import cgroup_of
+from veil.host.runtime.machine import leftovers
+from veil.host.runtime.machine.programs import search_path
 
 FETCHED = Path(__file__).parents[2] / ".setup/kubernetes/bin"
 SEARCH_PATH = os.pathsep.join([os.environ.get("VEIL_TEST_KUBERNETES") or str(FETCHED), search_path()])

@@ -6,7 +6,7 @@ They are `local` volumes, because the kubelet applies a pod's fsGroup to those a
 import json
 
 from bench.kubernetes.cluster import Kubernetes
-from veil.types import Obj
+from veil.base.types import Obj
 
 STORAGE_CLASS = "shared"
 VOLUMES = 12

@@ -38,9 +38,9 @@ from bench.leakage.searches import Repeated, Search
 from bench.leakage.spreading import EACH_NODE, Spreading
 from bench.leakage.takeovers import Successor
 from bench.packing.load import history
-from veil.fhe.encoding import CELLED
-from veil.placement.rules.decision import shown_max
-from veil.wire.policy import MIN_CANDIDATES
+from veil.model.wire.policy import MIN_CANDIDATES
+from veil.secrecy.fhe.encoding import CELLED
+from veil.secrecy.placement.rules.decision import shown_max
 
 AFTER = (1, 8, 24)
 """Workloads, one after the other. Each takes one decision, unless it fills nodes."""

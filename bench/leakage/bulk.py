@@ -14,8 +14,8 @@ from bench.leakage.model import Cluster, Watcher, entropy
 from bench.packing.follow_ups import FollowUps
 from bench.packing.load import Floats, Ints
 from bench.packing.replicas import by_marks, by_order, fill, room
-from veil.fhe.encoding import INFEASIBLE_LEVEL
-from veil.placement.rules.policies import APART, FILL
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL
+from veil.secrecy.placement.rules.policies import APART, FILL
 
 DRAWS = 2000
 """Sets of other nodes, each with the lot by which ties are broken."""

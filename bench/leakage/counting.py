@@ -7,8 +7,8 @@ import numpy as np
 from bench.leakage.model import Cluster
 from bench.leakage.sealed import Offered
 from bench.packing.load import Floats
-from veil.placement.rules.mark_counts import share_of
-from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX
+from veil.model.wire.placement.rounds import REPLICAS_PER_ROUND_MAX
+from veil.secrecy.placement.rules.mark_counts import share_of
 
 POINTS = 5
 """How many points of each step of a resource are tried, so that a step does not give one sharp count."""

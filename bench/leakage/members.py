@@ -12,7 +12,7 @@ import numpy as np
 
 from bench.leakage.sealed import SCORES, Offered, chances_of
 from bench.packing.load import Floats
-from veil.fhe.circuits.spec import SKIPPED_MAX
+from veil.secrecy.fhe.circuits.spec import SKIPPED_MAX
 
 KINDS = (4, 16)
 """Outcomes that say nearly the same are merged: into so many kinds where the target is marked, and where it is not."""

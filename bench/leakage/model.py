@@ -21,9 +21,9 @@ from msgspec import structs
 from bench.packing.load import Floats, History, Ints, history, workloads
 from bench.packing.policies import Encoded
 from bench.packing.sim import simulate
-from veil.fhe.encoding import CELLED, INFEASIBLE_LEVEL, Encoding, default_encoding, finest_level
-from veil.fhe.levels import FINER_LEVELS, LEFT_OVER_LEVELS, Scale
-from veil.types import Figures
+from veil.base.types import Figures
+from veil.secrecy.fhe.encoding import CELLED, INFEASIBLE_LEVEL, Encoding, default_encoding, finest_level
+from veil.secrecy.fhe.levels import FINER_LEVELS, LEFT_OVER_LEVELS, Scale
 
 EVERY = 5
 """Of the encoding's sizes: what is told of the steps between is left out."""

@@ -17,15 +17,15 @@ import numpy as np
 
 from bench.leakage.model import entropy
 from bench.packing.load import RESOURCES, workloads
-from veil.agent.machine.capacity import MeasuredCapacity, part_of
-from veil.fhe.encoding import INFEASIBLE_LEVEL, Table, default_encoding
-from veil.fhe.sizes import GIB
-from veil.placement.local import Local
-from veil.placement.rules.policies import NEVER, OWNER, LentShare, Traits
-from veil.placement.rules.rooms import Rooms
-from veil.store.rows import NodeRows
-from veil.types import Figures, Generation, ReplicaKey, SystemClock
-from veil.wire.objects import object_id
+from veil.base.types import Figures, Generation, ReplicaKey, SystemClock
+from veil.host.agent.machine.capacity import MeasuredCapacity, part_of
+from veil.model.store.rows import NodeRows
+from veil.model.wire.objects import object_id
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL, Table, default_encoding
+from veil.secrecy.fhe.sizes import GIB
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.rules.policies import NEVER, OWNER, LentShare, Traits
+from veil.secrecy.placement.rules.rooms import Rooms
 
 LOADS = 16
 """The loads are equally likely, so there are 4 bits to learn."""

@@ -11,7 +11,7 @@ from bench.leakage.model import MEMORY, SETTLED
 from bench.packing.load import Floats, History, Ints
 from bench.packing.policies import Encoded
 from bench.packing.sim import simulate
-from veil.fhe.encoding import default_encoding
+from veil.secrecy.fhe.encoding import default_encoding
 
 PERIODS = (1, 32, 128, 512)
 """In workloads that arrive in the cluster. The first means no rounding."""

@@ -7,8 +7,8 @@ from bench.leakage.model import LEVELS
 from bench.packing.__main__ import BASELINE, POLICIES, Make, measure
 from bench.packing.load import history
 from bench.packing.policies import Encoded
-from veil.fhe.encoding import CELLED, default_encoding
-from veil.fhe.levels import Scale
+from veil.secrecy.fhe.encoding import CELLED, default_encoding
+from veil.secrecy.fhe.levels import Scale
 
 
 def price(*, seeds: range, nodes: int, jobs: int = 3000) -> dict[str, tuple[float, float]]:

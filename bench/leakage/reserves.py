@@ -13,7 +13,7 @@ import numpy as np
 from bench.leakage.counting import Counting
 from bench.leakage.model import MEMORY, Cluster, Watcher, entropy, inquiries
 from bench.packing.load import Floats
-from veil.settings.node import RESERVE_PROPOSED_PERCENT
+from veil.base.settings.node import RESERVE_PROPOSED_PERCENT
 
 PERCENTS = (5, RESERVE_PROPOSED_PERCENT, 20)
 WORKLOADS = (0, 1, 2, 3, 4, 6, 8, 24, 100, 1000)

@@ -14,7 +14,7 @@ from bench.leakage.model import Rounds, entropy
 from bench.packing.load import Floats, Ints
 from bench.packing.marks import marked
 from bench.packing.policies import Bools
-from veil.fhe.encoding import INFEASIBLE_LEVEL
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL
 
 SCORES = range(INFEASIBLE_LEVEL + 1)
 

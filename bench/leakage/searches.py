@@ -13,7 +13,7 @@ from bench.leakage.bulk import DRAWS
 from bench.leakage.model import Cluster, Watcher
 from bench.packing.load import Floats, Ints
 from bench.packing.replicas import room
-from veil.fhe.encoding import INFEASIBLE_LEVEL
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL
 
 
 @dataclass(frozen=True, kw_only=True)

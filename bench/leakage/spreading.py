@@ -16,10 +16,10 @@ from bench.leakage.model import Cluster
 from bench.packing.follow_ups import FollowUps
 from bench.packing.load import Floats, Ints
 from bench.packing.replicas import by_marks
-from veil.fhe.circuits.spec import MARKS_MAX
-from veil.fhe.encoding import INFEASIBLE_LEVEL
-from veil.placement.rules.policies import APART
-from veil.wire.policy import MIN_CANDIDATES
+from veil.model.wire.policy import MIN_CANDIDATES
+from veil.secrecy.fhe.circuits.spec import MARKS_MAX
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL
+from veil.secrecy.placement.rules.policies import APART
 
 NOTHING, NEIGHBOUR, TARGET = range(3)
 """Which node of the target's organisation got a replica."""

@@ -6,7 +6,7 @@ import numpy as np
 
 from bench.leakage.model import Cluster, figures_of
 from bench.packing.load import Floats
-from veil.placement.log.takeovers import fits_place
+from veil.secrecy.placement.log.takeovers import fits_place
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -24,9 +24,9 @@ from bench.mesh.detection import measure
 from bench.mesh.form import form
 from bench.mesh.serf import Agent, SerfCluster, serf_cluster
 from bench.mesh.wires import Wires, wires
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.ports import Handler, PeerState
-from veil.types import PeerId
+from veil.base.types import PeerId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.ports import Handler, PeerState
 
 QUIET_S = 10.0
 BLOB_RUNS = 3

@@ -21,14 +21,14 @@ from libp2p.pubsub.gossipsub import PROTOCOL_ID_V11, PROTOCOL_ID_V12, GossipSub
 from libp2p.pubsub.pubsub import Pubsub
 from libp2p.tools.anyio_service import background_trio_service
 
-from veil.identity import Identity
-from veil.mesh.meshd.exchange import Exchange, PeerReply
-from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.links import PeerLinks
-from veil.mesh.meshd.pool import Pool
-from veil.mesh.messages import REQUEST_PROTOCOL, ReplyHead, RequestHead
-from veil.settings.groups import MeshLimits
-from veil.types import PeerId
+from veil.base.identity import Identity
+from veil.base.settings.groups import MeshLimits
+from veil.base.types import PeerId
+from veil.cluster.mesh.meshd.exchange import Exchange, PeerReply
+from veil.cluster.mesh.meshd.host import Host
+from veil.cluster.mesh.meshd.links import PeerLinks
+from veil.cluster.mesh.meshd.pool import Pool
+from veil.cluster.mesh.messages import REQUEST_PROTOCOL, ReplyHead, RequestHead
 
 TOPIC = "veil/announce"
 BYTES = 256

@@ -1,4 +1,4 @@
-"""Reads the file in which :mod:`veil.mesh.capture` records what a node sends."""
+"""Reads the file in which :mod:`veil.cluster.mesh.capture` records what a node sends."""
 
 import struct
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import cbor2
 
-from veil.types import PeerId
+from veil.base.types import PeerId
 
 
 class Captured(NamedTuple):

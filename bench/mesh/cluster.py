@@ -12,12 +12,12 @@ import psutil
 
 from bench.mesh.captures import read_capture
 from bench.mesh.wires import Wire, Wires
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.listening import Addressing
-from veil.mesh.messages import SWIM_PROTOCOL
-from veil.mesh.ports import PeerState
-from veil.types import ClusterId, PeerId
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, PeerId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.listening import Addressing
+from veil.cluster.mesh.messages import SWIM_PROTOCOL
+from veil.cluster.mesh.ports import PeerState
 
 CLUSTER = ClusterId(b"bench mesh".ljust(32, b"\0"))
 

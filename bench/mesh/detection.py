@@ -16,10 +16,10 @@ from pathlib import Path
 
 from bench.mesh.plot import line_chart
 from bench.mesh.sim import Network
-from veil.mesh.ports import PeerState
-from veil.mesh.swim import roster
-from veil.mesh.swim.preset import LAN, Preset
-from veil.types import PeerId
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.swim import roster
+from veil.cluster.mesh.swim.preset import LAN, Preset
 
 TRIALS = {10: 20, 30: 20, 100: 10, 1000: 2}
 """By number of members; a death among 1,000 takes a minute of CPU."""

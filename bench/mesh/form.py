@@ -1,8 +1,8 @@
 """Many nodes at once: ``python -m bench.mesh.form --nodes 100 --processes 10 [--json]``.
 
-Each process has several nodes' ends of the mesh, the same as meshd's (:class:`veil.mesh.meshd.daemon.Daemon`), without a process
-of their own. All of them listen; then everybody is told who is registered, at once, as nobody ever meets a whole cluster in
-production. The clock runs from there.
+Each process has several nodes' ends of the mesh, the same as meshd's (:class:`veil.cluster.mesh.meshd.daemon.Daemon`), without a
+process of their own. All of them listen; then everybody is told who is registered, at once, as nobody ever meets a whole cluster
+in production. The clock runs from there.
 """
 
 import argparse
@@ -20,15 +20,15 @@ from pathlib import Path
 import trio
 
 from bench.mesh.cluster import CLUSTER
-from veil.identity import Identity
-from veil.mesh import control
-from veil.mesh.control import Allow, AllowedPeer, MemberSeen, Ready, Setup
-from veil.mesh.meshd.daemon import Daemon
-from veil.mesh.ports import PeerState
-from veil.processes.memory import collect_rarely
-from veil.settings.groups import MeshLimits
-from veil.types import PeerId, SystemClock
-from veil.wire.codec import Message
+from veil.base.identity import Identity
+from veil.base.processes.memory import collect_rarely
+from veil.base.settings.groups import MeshLimits
+from veil.base.types import PeerId, SystemClock
+from veil.cluster.mesh import control
+from veil.cluster.mesh.control import Allow, AllowedPeer, MemberSeen, Ready, Setup
+from veil.cluster.mesh.meshd.daemon import Daemon
+from veil.cluster.mesh.ports import PeerState
+from veil.model.wire.codec import Message
 
 POLL_S = 0.05
 QUIET_S = 30.0

@@ -1,8 +1,9 @@
 """Thousands of SWIM machines in one process and virtual time; the same seed gives the same run.
 
-The machines are those of the product (:class:`veil.mesh.swim.swim.Swim`); what is simulated is the network between them and the
-clock. Frames arrive after 1 to 5 ms, or are lost. A member that is killed is noticed by its peers' kernels (its connections
-end), one that falls silent is not. Signatures are left out unless asked for: they change what a claim costs, not when it comes.
+The machines are those of the product (:class:`veil.cluster.mesh.swim.swim.Swim`); what is simulated is the network between them
+and the clock. Frames arrive after 1 to 5 ms, or are lost. A member that is killed is noticed by its peers' kernels (its
+connections end), one that falls silent is not. Signatures are left out unless asked for: they change what a claim costs, not when
+it comes.
 """
 
 import heapq
@@ -10,14 +11,14 @@ import random
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
-from veil.mesh.messages import Statement, SwimFrame
-from veil.mesh.ports import PeerState
-from veil.mesh.swim.preset import LAN, Preset
-from veil.mesh.swim.statements import Signatory
-from veil.mesh.swim.swim import Effect, MemberChange, SendFrame, Swim
-from veil.types import PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.signed import Signed
+from veil.base.types import PeerId
+from veil.cluster.mesh.messages import Statement, SwimFrame
+from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.swim.preset import LAN, Preset
+from veil.cluster.mesh.swim.statements import Signatory
+from veil.cluster.mesh.swim.swim import Effect, MemberChange, SendFrame, Swim
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.signed import Signed
 
 EPOCH_S = 1_700_000_000.0
 

@@ -16,7 +16,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from bench.mesh.cluster import Cluster, cluster
-from veil.mesh.ports import PeerState
+from veil.cluster.mesh.ports import PeerState
 
 STALL_S = 20.0
 STALL_INTERVAL_S = 600.0

@@ -23,9 +23,9 @@ from bench.packing.plot import bar_chart, scatter_chart
 from bench.packing.policies import Encoded, Exact, Policy
 from bench.packing.shares import measure_shares, shares_table
 from bench.packing.sim import simulate
-from veil.fhe.circuits.spec import CircuitSpec, Profile, lookups
-from veil.fhe.encoding import Name, default_encoding
-from veil.fhe.sizes import GIB
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, Profile, lookups
+from veil.secrecy.fhe.encoding import Name, default_encoding
+from veil.secrecy.fhe.sizes import GIB
 
 SEEDS = 8
 """Clusters and histories for each mix and load."""

@@ -5,10 +5,10 @@ from functools import lru_cache
 import numpy as np
 
 from bench.packing.load import Ints
-from veil.fhe.circuits.spec import MARKS_MAX
-from veil.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress, marks_for
-from veil.placement.rules.policies import Manner
-from veil.types import PeerId
+from veil.base.types import PeerId
+from veil.secrecy.fhe.circuits.spec import MARKS_MAX
+from veil.secrecy.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress, marks_for
+from veil.secrecy.placement.rules.policies import Manner
 
 REMEMBERED = 1 << 15
 """How many results of the rule are kept. Most workloads take the same few courses."""

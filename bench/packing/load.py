@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from veil.fhe.sizes import GIB
+from veil.secrecy.fhe.sizes import GIB
 
 Ints = NDArray[np.int64]
 Floats = NDArray[np.float64]

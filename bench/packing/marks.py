@@ -7,8 +7,8 @@ import numpy as np
 
 from bench.packing.load import Ints
 from bench.packing.policies import Bools
-from veil.fhe.circuits.top_clear import LAST_LEVELS
-from veil.fhe.encoding import INFEASIBLE_LEVEL
+from veil.secrecy.fhe.circuits.top_clear import LAST_LEVELS
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL
 
 
 def marked(scores: Ints, marks: Ints) -> Bools:

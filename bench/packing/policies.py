@@ -1,7 +1,7 @@
 """The policies that are compared: four that see every figure exactly, and those of the profiles, which see slots of tables.
 
 A policy gives every node of every lane a key, the least of which is offered the workload; infinity means "does not fit". The
-encoded policy is what the circuits compute on what :mod:`veil.fhe.encoding` makes of the figures; here the same is
+encoded policy is what the circuits compute on what :mod:`veil.secrecy.fhe.encoding` makes of the figures; here the same is
 computed for thousands of nodes at once, and a test holds it against the encoding and the circuit's clear reference.
 """
 
@@ -12,9 +12,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench.packing.load import RESOURCES, Floats, History, Ints
-from veil.fhe.circuits.spec import Profile
-from veil.fhe.encoding import CELLED, INFEASIBLE_LEVEL, Encoding
-from veil.fhe.levels import FINER_LEVELS, SCALES
+from veil.secrecy.fhe.circuits.spec import Profile
+from veil.secrecy.fhe.encoding import CELLED, INFEASIBLE_LEVEL, Encoding
+from veil.secrecy.fhe.levels import FINER_LEVELS, SCALES
 
 Bools = NDArray[np.bool_]
 

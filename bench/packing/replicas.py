@@ -14,9 +14,9 @@ from bench.packing.follow_ups import FollowUps
 from bench.packing.load import Floats, History, Ints
 from bench.packing.marks import marked
 from bench.packing.policies import Bools, Encoded, Exact
-from veil.fhe.encoding import INFEASIBLE_LEVEL, default_encoding
-from veil.placement.rules.decision import shown_max
-from veil.placement.rules.policies import FILL
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL, default_encoding
+from veil.secrecy.placement.rules.decision import shown_max
+from veil.secrecy.placement.rules.policies import FILL
 
 Naming = Literal["best-fit", "order", "marks"]
 """A decision orders all nodes with room by exact figures, or by their levels as `pairs` and `rank` do, or marks some."""

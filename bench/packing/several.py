@@ -12,8 +12,8 @@ import numpy as np
 
 from bench.packing.load import History, history
 from bench.packing.replicas import Naming, simulate_replicas
-from veil.fhe.encoding import CELLED
-from veil.wire.placement.rounds import REPLICAS_PER_ROUND_MAX
+from veil.model.wire.placement.rounds import REPLICAS_PER_ROUND_MAX
+from veil.secrecy.fhe.encoding import CELLED
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ import numpy as np
 from bench.packing.load import Floats, History, Ints, history
 from bench.packing.policies import Bools, Encoded
 from bench.packing.sim import simulate
-from veil.fhe.encoding import CELLED, INFEASIBLE_LEVEL, default_encoding
+from veil.secrecy.fhe.encoding import CELLED, INFEASIBLE_LEVEL, default_encoding
 
 CAMPAIGN_TIMES = 3
 CAMPAIGN_JOBS = 250

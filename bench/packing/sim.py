@@ -11,7 +11,7 @@ import numpy as np
 
 from bench.packing.load import Floats, History, Ints
 from bench.packing.policies import Policy
-from veil.placement.settings import OFFERS_MAX
+from veil.secrecy.placement.settings import OFFERS_MAX
 
 
 @dataclass(frozen=True, slots=True)

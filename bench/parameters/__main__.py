@@ -5,8 +5,8 @@ import itertools
 import sys
 
 from bench.parameters import joint, keys, tables
-from veil.fhe.circuits.keyset import DIMENSIONS
-from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
+from veil.secrecy.fhe.circuits.keyset import DIMENSIONS
+from veil.secrecy.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
 
 
 def main() -> int:

@@ -1,4 +1,4 @@
-"""Has Concrete's compiler judge the stated keys (:mod:`veil.fhe.circuits.keyset`). No node and no ceremony compiles anything.
+"""Has Concrete's compiler judge the stated keys (:mod:`.fhe.circuits.keyset`). No node and no ceremony compiles anything.
 
 Its optimiser takes stated keys where it can keep P_ERROR under them, and else others, without a word: hence :func:`keys_of`. Only
 the strategy ``multi`` takes stated keys.
@@ -15,10 +15,10 @@ from typing import Any
 import numpy as np
 
 from bench.parameters.concrete_import import fhe
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.keyset import LookUpSizes, SecurityBits
-from veil.fhe.encoding import MESSAGE_BITS, VALUES
-from veil.fhe.encryption.vectors import DIMENSION
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.keyset import LookUpSizes, SecurityBits
+from veil.secrecy.fhe.encoding import MESSAGE_BITS, VALUES
+from veil.secrecy.fhe.encryption.vectors import DIMENSION
 
 Keys = dict[str, list[dict[str, int]]]
 """Describes a key set in Concrete's own words."""

@@ -2,7 +2,7 @@
 
 Every dealer adds its own noise to a bootstrapping key, so D dealers give it D times the variance. That reaches every output,
 beside the rounding of its decomposition and of the Fourier transforms, which stay as they are. The noise of the public key and of
-the key switch is drawn jointly (:mod:`veil.fhe.joint.noise`).
+the key switch is drawn jointly (:mod:`veil.secrecy.fhe.joint.noise`).
 """
 
 import asyncio
@@ -17,15 +17,15 @@ from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
 from tests.integration.fhe.noise import noise_of
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.keyset import SUMMED
-from veil.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec, Parameters
-from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
-from veil.fhe.encryption import product, selection
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.joint.noise import variance_ratio
-from veil.types import Epoch
+from veil.base.types import Epoch
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.keyset import SUMMED
+from veil.secrecy.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec, Parameters
+from veil.secrecy.fhe.decryption.flooding import OUTPUT_NOISE_LOG2, output_noise_log2
+from veil.secrecy.fhe.encryption import product, selection
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.joint.noise import variance_ratio
 
 DEALERS = (1, 2, 3, 5)
 

@@ -12,8 +12,8 @@ from functools import cache
 from typing import Any
 
 from bench.parameters import compiler
-from veil.fhe import values
-from veil.fhe.circuits.keyset import DIMENSIONS, SUMMED, SecurityBits
+from veil.secrecy.fhe import values
+from veil.secrecy.fhe.circuits.keyset import DIMENSIONS, SUMMED, SecurityBits
 
 CURVES: dict[SecurityBits, tuple[float, float]] = {
     128: (-0.025696778711484593, 2.675931372549016),

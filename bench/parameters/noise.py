@@ -13,12 +13,12 @@ import numpy as np
 
 from bench.parameters.keys import KeySet, LookUp
 from bench.parameters.pad_noise import narrow_noise_length
-from veil.fhe.encryption import product, vectors
-from veil.fhe.encryption.openings import PHASES
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.keys import key_noise
-from veil.fhe.pads import parameters
-from veil.fhe.pads.parameters import NarrowBounds
+from veil.secrecy.fhe.encryption import product, vectors
+from veil.secrecy.fhe.encryption.openings import PHASES
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.keys import key_noise
+from veil.secrecy.fhe.pads import parameters
+from veil.secrecy.fhe.pads.parameters import NarrowBounds
 
 TORUS = 2.0**64
 

@@ -2,9 +2,9 @@
 
 import math
 
-from veil.fhe.encryption import vectors
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.pads.parameters import BODY_ERROR_LOG2, MASK_ERROR_LOG2, R_LOG2, narrow_bounds
+from veil.secrecy.fhe.encryption import vectors
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.pads.parameters import BODY_ERROR_LOG2, MASK_ERROR_LOG2, R_LOG2, narrow_bounds
 
 
 def narrow_noise_length(key: PublicKey) -> float:

@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable, Sequence
 from bench.parameters import joint, keys, noise
 from bench.parameters.keys import Encryption, KeySet
 from bench.parameters.pad_noise import narrow_noise_length
-from veil.fhe.circuits.keyset import SecurityBits
-from veil.fhe.circuits.spec import CircuitSpec, Parameters, circuits_of, lookups
-from veil.fhe.decryption import flooding
-from veil.fhe.encryption import product, vectors
-from veil.fhe.pads import parameters
+from veil.secrecy.fhe.circuits.keyset import SecurityBits
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, Parameters, circuits_of, lookups
+from veil.secrecy.fhe.decryption import flooding
+from veil.secrecy.fhe.encryption import product, vectors
+from veil.secrecy.fhe.pads import parameters
 
 LEVELS: tuple[SecurityBits, ...] = (132, 128)
 COMMITTEES = ((3, 2), (5, 3), (7, 4), (20, 11))

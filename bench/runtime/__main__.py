@@ -28,11 +28,11 @@ from bench.runtime.cpu import CpuAccount
 from bench.runtime.machine import CPU_MILLI, PATIENCE_S, Calls, Machine
 from bench.runtime.peers import Peers, at_once, ctr_is_here, docker, start
 from tests.integration.runtime.unpacked import runsc
-from veil.agent.executor import STARTS_AT_ONCE
-from veil.agent.plan.keys import container_id
-from veil.runtime.daemon import why_unavailable
-from veil.runtime.ports import ContainerState
-from veil.types import LogOptions, ReplicaKey
+from veil.base.types import LogOptions, ReplicaKey
+from veil.host.agent.executor import STARTS_AT_ONCE
+from veil.host.agent.plan.keys import container_id
+from veil.host.runtime.daemon import why_unavailable
+from veil.host.runtime.ports import ContainerState
 
 RUNNING = ContainerState.RUNNING
 TALK = ("sh", "-c", "while :; do cat /proc/uptime; usleep 40000; done")

@@ -3,7 +3,7 @@ in ``/proc`` say nothing."""
 
 import os
 
-from veil.runtime.machine.leftovers import cgroup_roots
+from veil.host.runtime.machine.leftovers import cgroup_roots
 
 
 class CpuAccount:

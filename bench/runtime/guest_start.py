@@ -12,13 +12,13 @@ import time
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from veil.identity import DiskKey
-from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.machine.cgroups import CgroupLimits
-from veil.runtime.ports import ContainerSpec
-from veil.types import Secret
+from veil.base.identity import DiskKey
+from veil.base.types import Secret
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.machine.cgroups import CgroupLimits
+from veil.host.runtime.ports import ContainerSpec
 
 WHOLE = CgroupLimits(memory_bytes=2 << 30, pids=8000)
 SHARE = CgroupLimits(memory_bytes=1 << 30, pids=4000, cpu_milli=300)

@@ -14,10 +14,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from bench.runtime.guest_start import SHARE, WHOLE, connect
-from veil.runtime.containerd.driver import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.host.runtime.containerd.driver import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.ports import ContainerSpec, Mount
 
 WORK_US = 4000
 DEADLINE_S = 3600.0

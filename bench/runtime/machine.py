@@ -8,19 +8,19 @@ from pathlib import Path
 from typing import Any
 
 from tests.integration.runtime.unpacked import runsc
-from veil.agent.agent import Agent, AgentSetup
-from veil.agent.plan.keys import DesiredInstance
-from veil.identity import DiskKey
-from veil.runtime.classes import offered_classes
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.driver import Confinement
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.store.journal import Journal
-from veil.types import Generation, ObjectId, ReplicaKey, Secret, SystemClock
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources
-from veil.wire.placement.rounds import InstanceStatus
+from veil.base.identity import DiskKey
+from veil.base.types import Generation, ObjectId, ReplicaKey, Secret, SystemClock
+from veil.host.agent.agent import Agent, AgentSetup
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.classes import offered_classes
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.model.store.journal import Journal
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
+from veil.model.wire.placement.rounds import InstanceStatus
 
 SLEEP = ("sleep", "100000")
 CPU_MILLI = 1000

@@ -14,11 +14,11 @@ from pathlib import Path
 
 from bench.runtime.machine import CPU_MILLI, GVISOR, MEMORY_BYTES, SLEEP, Machine
 from tests.integration.runtime import private_dockerd
-from veil.runtime.containerd.isolation.seccomp import default_profile
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.docker import DockerRuntime
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.ports import ContainerSpec, Runtime
+from veil.host.runtime.containerd.isolation.seccomp import default_profile
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.docker import DockerRuntime
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.ports import ContainerSpec, Runtime
 
 
 class Peers:

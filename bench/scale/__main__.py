@@ -15,7 +15,7 @@ from pathlib import Path
 from bench.apply import interrupt_once
 from bench.scale.cluster import MEMBERS, ScaleCluster, scale_cluster
 from bench.scale.steps import STEPS, Fields, Trial, take
-from veil.dev.steps import Steps
+from veil.cli.dev_cluster.steps import Steps
 from veil.errors import VeilError
 
 

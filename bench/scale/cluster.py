@@ -15,18 +15,18 @@ from pathlib import Path
 
 from bench.joiner import register_node, start_joiner
 from bench.scale.distance import Relays, relays
-from veil.ceremony.keyplan import KeyPlan
+from veil.cli.dev_cluster.containers import end_containers
+from veil.cli.dev_cluster.down import down
+from veil.cli.dev_cluster.layout import Layout, NodeRecord
+from veil.cli.dev_cluster.needed import check_memory
+from veil.cli.dev_cluster.nodes import api_of, start_node
+from veil.cli.dev_cluster.settings import DevPlan
+from veil.cli.dev_cluster.status import status_of
+from veil.cli.dev_cluster.steps import Steps
+from veil.cli.dev_cluster.up import up
 from veil.client.kinds import INSTANCES, NODES, WORKLOADS, Obj, Resource
-from veil.dev.containers import end_containers
-from veil.dev.down import down
-from veil.dev.layout import Layout, NodeRecord
-from veil.dev.needed import check_memory
-from veil.dev.nodes import api_of, start_node
-from veil.dev.settings import DevPlan
-from veil.dev.status import status_of
-from veil.dev.steps import Steps
-from veil.dev.up import up
 from veil.errors import NodeUnavailable, VeilError
+from veil.secrecy.ceremony.keyplan import KeyPlan
 
 MEMBERS = 3
 KEYS = KeyPlan(members=MEMBERS, threshold=2, parameters="flooded", candidates=(4, 8, 16))

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from veil.mesh.addresses import parse_place
+from veil.cluster.mesh.addresses import parse_place
 
 CHUNK_BYTES = 256 * 1024
 CHUNKS_MAX = 256

@@ -10,10 +10,10 @@ from typing import Any
 import psutil
 
 from bench.rounds import read_steps
-from veil.dev.layout import Layout
-from veil.dev.status import status_of
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.status import status_of
 
-_FAILED = re.compile(r"veil\.placement\.coordinator\.coordinator: round [0-9a-f]{8}: (\w+)")
+_FAILED = re.compile(r"veil\.secrecy\.placement\.coordinator\.coordinator: round [0-9a-f]{8}: (\w+)")
 _WITHHELD = re.compile(r"round [0-9a-f]{8} withheld: (\w+)")
 
 

@@ -12,9 +12,9 @@ from typing import Any
 from bench.footprint import all_processes_of, footprints_by_name
 from bench.scale.cluster import MEMBERS, ScaleCluster
 from bench.scale.meter import Meter
+from veil.cli.dev_cluster.layout import NodeRecord
+from veil.cli.dev_cluster.status import status_of
 from veil.client.kinds import Obj
-from veil.dev.layout import NodeRecord
-from veil.dev.status import status_of
 from veil.errors import DeadlineExceeded, NodeUnavailable, VeilError
 
 LOOK_S = 0.5

@@ -15,9 +15,9 @@ from statistics import median
 from bench.virtual_node.clusters import NODE, ClusterPair, a_pod, cluster_pair, is_ready, unavailable
 from bench.virtual_node.machines import REAL_NODE
 from tests.kubernetes.stories.waiting import DEADLINE_S, until
+from veil.base.types import Obj
 from veil.client.kinds import PODS, WORKLOADS
-from veil.types import Obj
-from veil.virtual_node.kinds import remote_name
+from veil.features.virtual_node.kinds import remote_name
 
 LATER_MAX_S = 1.5
 POOL = {"enabled": True, "slot": {"cpu": "500m", "memory": "512Mi"}, "minSlots": 1, "maxSlots": 1}

@@ -17,12 +17,12 @@ from bench.virtual_node.kept import attach
 from bench.virtual_node.machines import DNS, HOME, HOSTS, REAL_NODE, VEIL_NAMESPACE, PairMachines, started
 from tests.kubernetes.stories.waiting import DEADLINE_S, until
 from tests.storms.machine import VEIL
+from veil.base.types import Obj
 from veil.client.blocking import BlockingClient, token_config, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, PODS, Resource
 from veil.errors import NodeUnavailable
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
-from veil.virtual_node.kinds import remote_name
+from veil.features.virtual_node.kinds import remote_name
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 KEPT = "VEIL_TEST_CLUSTERS"
 """Names the folder of `python -m bench.virtual_node.up`."""

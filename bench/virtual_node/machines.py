@@ -22,12 +22,12 @@ from bench.mesh.wires import Wire, wires
 from tests.storms.chain import Chain
 from tests.storms.cluster import Cluster, found, machines
 from tests.storms.machine import VEIL, Machine
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.settings.loading import read_env_file
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import NodeUnavailable
-from veil.settings.loading import read_env_file
-from veil.wire.policy import NEW_CLUSTER
+from veil.model.wire.policy import NEW_CLUSTER
 
 HOME = "home"
 HOSTS = ("partner", "second")

@@ -9,12 +9,12 @@ from pathlib import Path
 
 from docs.reference import cli_page, client_page, kind_pages, reasons_page
 from docs.reference.markdown import MADE, table
-from veil.access.public_fields import PUBLIC_FIELDS, Occasion
-from veil.access.table import READERS, Content, Party
-from veil.manifest.fates.marks import FATES
-from veil.objects.public_view import shown_name
-from veil.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings, default_text
-from veil.settings.node import NodeSettings
+from veil.base.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings, default_text
+from veil.base.settings.node import NodeSettings
+from veil.model.manifest.fates.marks import FATES
+from veil.secrecy.access.public_fields import PUBLIC_FIELDS, Occasion
+from veil.secrecy.access.table import READERS, Content, Party
+from veil.secrecy.objects.public_view import shown_name
 
 FOLDER = Path(__file__).parent
 

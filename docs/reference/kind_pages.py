@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from docs.reference.markdown import MADE, anchor, prose, table
 from veil.cli.objects.described_kinds import DescribedForm, fields_of, forms_of, kinds, required_in, type_name, value_sentences
-from veil.manifest.fates.describing import unhonoured_below
-from veil.manifest.schemas import Schema
+from veil.model.manifest.fates.describing import unhonoured_below
+from veil.model.manifest.schemas import Schema
 
 MANIFESTS = Path(__file__).parents[2] / "manifests"
 

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// A table has for each message and field number the name in JSON, the type and the form. veil/manifest/fates/messages.py reads it.
+// A table has for each message and field number the name in JSON, the type and the form. veil/model/manifest/fates/messages.py reads it.
 type table map[string]map[int][3]string
 
 // These types are one value in JSON, although they are messages or lists in Go.

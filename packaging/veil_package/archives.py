@@ -8,10 +8,10 @@ from pathlib import Path
 
 import yaml
 
-from veil.founding.units import PREFIX
-from veil.installer.files import SYSTEM_FILES
-from veil.members_chain.programs.install import GoModule
-from veil.processes.subprocesses import start_blocking
+from veil.base.processes.subprocesses import start_blocking
+from veil.cli.installer.files import SYSTEM_FILES
+from veil.cluster.members_chain.programs.install import GoModule
+from veil.node.founding.units import PREFIX
 from veil_package import conda
 from veil_package.build import AMD64, HERE, Build, run
 from veil_package.go import GoProgram, compile_program

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.processes import subprocesses
+from veil.base.processes import subprocesses
 
 HERE = Path(__file__).parent
 CHECKOUT = HERE.parents[1]

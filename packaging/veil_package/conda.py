@@ -4,7 +4,7 @@ import json
 import sys
 from pathlib import Path
 
-from veil.founding.units import PREFIX
+from veil.node.founding.units import PREFIX
 from veil_package.build import AMD64, HERE, SITE_PACKAGES, Architecture, Build, delete, run
 from veil_package.materials import Component, record
 

@@ -5,7 +5,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.members_chain.programs.install import GoModule
+from veil.cluster.members_chain.programs.install import GoModule
 from veil_package.build import Architecture, Build, run
 from veil_package.materials import Component, licence_files, record
 

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from veil.gitops.render import install as gitops
-from veil.members_chain.programs import install as chain
-from veil.members_chain.programs.install import GoModule
-from veil.signatures import cosign
+from veil.cluster.members_chain.programs import install as chain
+from veil.cluster.members_chain.programs.install import GoModule
+from veil.features.gitops.render import install as gitops
+from veil.host.signatures import cosign
 from veil_package import conda
 from veil_package.build import AMD64, Build, link_into, place_in_package
 from veil_package.go import GoProgram, compile_program

@@ -5,8 +5,8 @@ import tempfile
 from importlib.metadata import Distribution
 from pathlib import Path
 
-from veil.fhe.evaluation import installed
-from veil.founding.units import PREFIX
+from veil.node.founding.units import PREFIX
+from veil.secrecy.fhe.evaluation import installed
 from veil_package import conda
 from veil_package.build import AMD64, CHECKOUT, GLIBC_MINOR, SITE_PACKAGES, Build, delete, link_into, place_in_package, run
 from veil_package.materials import DOCUMENTS, Component, licence_files, record

@@ -8,9 +8,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from veil.fhe.kernel import build as kernel
-from veil.fhe.kernel.instruction_sets import of_architecture
-from veil.installer.files import COMPLETIONS
+from veil.cli.installer.files import COMPLETIONS
+from veil.secrecy.fhe.kernel import build as kernel
+from veil.secrecy.fhe.kernel.instruction_sets import of_architecture
 from veil_package import conda
 from veil_package.build import CHECKOUT, HERE, SITE_PACKAGES, Build, delete, link_into, place_in_package, run
 from veil_package.materials import DOCUMENTS, Component, record, write_bill
@@ -68,7 +68,7 @@ def _add_documents(tree: Path) -> None:
         (tree / DOCUMENTS / page).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(CHECKOUT / page, tree / DOCUMENTS / page)
     shutil.copyfile(HERE / "files/copyright", tree / DOCUMENTS / "copyright")
-    vendor = CHECKOUT / "veil/console/static/vendor"
+    vendor = CHECKOUT / "veil/api/console/static/vendor"
     for name, version, licence in re.findall(r"of (\w+) ([\d.]+)\s\((.+?)\)", (vendor / "README.md").read_text()):
         record(tree, Component("npm", name, version, licence), vendor, [vendor / f"{name}.LICENSE"])
     for path, package in json.loads((CHECKOUT / "contracts/package-lock.json").read_text())["packages"].items():

@@ -18,11 +18,11 @@ from playwright.async_api import async_playwright, expect
 
 from tests.browser.sample import IMAGE, Entrance, sample_node
 from tests.doubles.api import FakeNode
-from tests.unit.node.backups.home import BackupHome
+from tests.unit.features.backups.node.home import BackupHome
+from veil.api.console.server import Console
+from veil.base.types import Secret
 from veil.cli.ui import words
 from veil.client.blocking import unix_config
-from veil.console.server import Console
-from veil.types import Secret
 
 SCREENS = {
     "overview": "overview",

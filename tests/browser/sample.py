@@ -8,24 +8,24 @@ from typing import Any
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from tests.doubles.lending import SampleUsage, a_guest
-from tests.unit.node.backups.home import OLD, BackupHome
+from tests.unit.features.backups.node.home import OLD, BackupHome
 from veil import __version__
-from veil.access.users import ApiUser, Credential, Grant
-from veil.console.login import Visitor
-from veil.console.sessions import Halves
-from veil.datasets.approvals import WaitingProgram
-from veil.datasets.judging import IMAGE_REFUSED
-from veil.datasets.programs import DatasetProgram
-from veil.datasets.site import DatasetFiles
+from veil.api.console.login import Visitor
+from veil.api.console.sessions import Halves
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Obj, SystemClock, rfc3339
 from veil.errors import Forbidden
-from veil.founding.approval import GAINS
-from veil.founding.report import add_keys, add_survival, empty_report
-from veil.identity import Identity, peer_id_text
-from veil.node.overview.datasets import ServedDatasets
-from veil.objects.assemble import API_VERSION
-from veil.settings.node import NodeSettings
-from veil.types import Obj, SystemClock, rfc3339
-from veil.wire.peers.use import ContainerFigures, InstanceUse
+from veil.features.overview.datasets import ServedDatasets
+from veil.host.datasets.approvals import WaitingProgram
+from veil.host.datasets.judging import IMAGE_REFUSED
+from veil.host.datasets.programs import DatasetProgram
+from veil.host.datasets.site import DatasetFiles
+from veil.model.wire.peers.use import ContainerFigures, InstanceUse
+from veil.node.founding.approval import GAINS
+from veil.node.founding.report import add_keys, add_survival, empty_report
+from veil.secrecy.access.users import ApiUser, Credential, Grant
+from veil.secrecy.objects.assemble import API_VERSION
 
 PEERS = {name: peer_id_text(Identity.generate().peer_id) for name in ("berlin", "oslo", "lisbon")} | {"paris": peer_id_text(OLD)}
 OPERATORS = {"berlin": "0x" + "b1" * 20, "paris": "0x" + "9a" * 20, "oslo": "0x" + "05" * 20, "lisbon": "0x" + "15" * 20}

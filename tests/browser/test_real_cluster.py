@@ -12,10 +12,10 @@ import pytest
 from tests.e2e.cluster.backups import NOTES, backup_secret
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, kill, restart_node
 from tests.waiting import eventually
+from veil.api.console.server import Console
+from veil.base.settings.loading import ENV_FILE
 from veil.cli.ui import words
 from veil.client.kubeconfig import load
-from veil.console.server import Console
-from veil.settings.loading import ENV_FILE
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 

@@ -12,23 +12,23 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.runtime import FakeSession
-from veil.access.authorizer import Authorizer
-from veil.access.log import AccessLog
-from veil.access.role_book import RoleBook
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
+from veil.base.types import LogOptions, Obj, SystemClock
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.errors import NotFound, VeilError
-from veil.gitops.finalizer import is_held
-from veil.objects.assemble import API_VERSION
-from veil.objects.canonical import Admitted
-from veil.objects.metadata.notes import ObjectNotes
-from veil.runtime.ports import ExecSession
-from veil.store.objects import RV_BLOCK, ObjectStore
-from veil.types import LogOptions, Obj, SystemClock
-from veil.wire.aliases import NameKey
-from veil.wire.compatibility import ReleaseFeature
+from veil.features.gitops.finalizer import is_held
+from veil.host.runtime.ports import ExecSession
+from veil.model.store.objects import RV_BLOCK, ObjectStore
+from veil.model.wire.aliases import NameKey
+from veil.model.wire.compatibility import ReleaseFeature
+from veil.secrecy.access.authorizer import Authorizer
+from veil.secrecy.access.log import AccessLog
+from veil.secrecy.access.role_book import RoleBook
+from veil.secrecy.objects.assemble import API_VERSION
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.metadata.notes import ObjectNotes
 
 
 class FakeWriter:

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from veil.identity import DiskKey
-from veil.types import Secret
+from veil.base.identity import DiskKey
+from veil.base.types import Secret
 
 DISK_KEY = DiskKey(Secret(bytes(32)))
 

@@ -13,15 +13,15 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 import numpy as np
 
+from veil.base.types import Digest, Epoch, Figures
 from veil.errors import CiphertextInvalid, FheUnavailable, PartialInvalid, VeilError
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption.quorum import Subset, answered, check_quorum, subsets, verdict
-from veil.fhe.encoding import SELECTED_MAX, SLOTS, Encoding, Table, default_encoding
-from veil.fhe.encryption.selection import selecting
-from veil.fhe.pads.batch import OwnBatch
-from veil.fhe.ports import Evaluation, Opened
-from veil.types import Digest, Epoch, Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption.quorum import Subset, answered, check_quorum, subsets, verdict
+from veil.secrecy.fhe.encoding import SELECTED_MAX, SLOTS, Encoding, Table, default_encoding
+from veil.secrecy.fhe.encryption.selection import selecting
+from veil.secrecy.fhe.pads.batch import OwnBatch
+from veil.secrecy.fhe.ports import Evaluation, Opened
 
 TELEMETRY, DEMAND, RESULT, PARTIAL, ROWS = 1, 2, 3, 4, 5
 PADS = 8

@@ -1,12 +1,12 @@
 """Stands in for the gate in tests of the parts behind it. ``tests/unit/node/lying`` runs them behind the real one."""
 
-from veil.identity import parse_peer_id
+from veil.base.identity import parse_peer_id
+from veil.base.types import Obj, PeerId, Shard
+from veil.model.wire.placement.rounds import AnyBound, Bound, Leaf
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import replica_of
-from veil.placement.holder import ADMITTED, DataHolder, Holder
-from veil.placement.log.leaves import key_of, make_bound
-from veil.types import Obj, PeerId, Shard
-from veil.wire.placement.rounds import AnyBound, Bound, Leaf
+from veil.secrecy.placement.holder import ADMITTED, DataHolder, Holder
+from veil.secrecy.placement.log.leaves import key_of, make_bound
 
 
 def admitted(bound: AnyBound) -> Holder:

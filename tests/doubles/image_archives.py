@@ -6,9 +6,9 @@ import tarfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from veil.runtime.images.busybox import PackedLayer
-from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
-from veil.runtime.images.oci import architecture, sha256
+from veil.host.runtime.images.busybox import PackedLayer
+from veil.host.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
+from veil.host.runtime.images.oci import architecture, sha256
 
 
 def layer_with(content: bytes) -> PackedLayer:

@@ -7,7 +7,7 @@ from typing import Any
 
 from aiohttp import test_utils, web
 
-from veil.runtime.images.oci import architecture, sha256
+from veil.host.runtime.images.oci import architecture, sha256
 
 BLOB = {"digest": sha256(b"blob"), "size": 4}
 

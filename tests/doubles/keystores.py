@@ -4,7 +4,7 @@ import json
 import os
 from pathlib import Path
 
-from veil.chain.transactions.signer import LocalSigner
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 
 def save_keystore(signer: LocalSigner, path: Path, passphrase: str) -> None:

@@ -5,12 +5,12 @@ import time
 from itertools import pairwise
 
 from veil.api.guests import GUEST
-from veil.node.usage.period import edges_of
-from veil.node.usage.report import rows_of
-from veil.rollout.instance import new_instance
-from veil.store.journal.amounts import HOUR_MS, Amounts
-from veil.store.journal.usage import BORROWED, LENT, UsageMeter
-from veil.types import LABEL_BORROWER, NamespaceId, Obj, PeerId, rfc3339
+from veil.base.types import LABEL_BORROWER, NamespaceId, Obj, PeerId, rfc3339
+from veil.features.usage.period import edges_of
+from veil.features.usage.report import rows_of
+from veil.model.rollout.instance import new_instance
+from veil.model.store.journal.amounts import HOUR_MS, Amounts
+from veil.model.store.journal.usage import BORROWED, LENT, UsageMeter
 
 
 def a_guest(workload: str, borrower: str, namespace: str = "") -> Obj:

@@ -1,6 +1,6 @@
 """Manifests of Kubernetes' kinds, as their authors write them."""
 
-from veil.types import Obj
+from veil.base.types import Obj
 
 API_VERSIONS = {"Deployment": "apps/v1", "StatefulSet": "apps/v1", "DaemonSet": "apps/v1", "Job": "batch/v1", "Pod": "v1"}
 

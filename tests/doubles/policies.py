@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Iterable, Sequence
 
-from veil.manifest.network.network_policies import PolicyTable
-from veil.types import Obj, PeerId
-from veil.wire.codec import decode
-from veil.wire.network_policies import NamespacePolicies
-from veil.wire.peers.services import PreparedAnswer
+from veil.base.types import Obj, PeerId
+from veil.model.manifest.network.network_policies import PolicyTable
+from veil.model.wire.codec import decode
+from veil.model.wire.network_policies import NamespacePolicies
+from veil.model.wire.peers.services import PreparedAnswer
 
 
 def read_policies(

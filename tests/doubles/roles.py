@@ -8,9 +8,9 @@ from typing import Any
 
 import aiohttp
 
-from veil.access.users import ApiUser, Credential
+from veil.base.types import Obj
 from veil.client.kinds import RBAC_GROUP, ROLES
-from veil.types import Obj
+from veil.secrecy.access.users import ApiUser, Credential
 
 
 def a_rule(verbs: str, resources: str, group: str = "", names: str = "") -> Obj:
@@ -44,7 +44,7 @@ def path_of(obj: Obj, *, named: bool = True) -> str:
 
 
 class NamesAsTokens:
-    """Implements :class:`veil.access.users.Authenticator`: a token is its user's name."""
+    """Implements :class:`veil.secrecy.access.users.Authenticator`: a token is its user's name."""
 
     def __init__(self) -> None:
         self.revoked: set[str] = set()

@@ -14,13 +14,14 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from veil.base.types import Clock
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
-from veil.runtime.ids import check_id
-from veil.runtime.images.credentials import RegistryLogin
-from veil.runtime.images.pull_policy import PullPolicy, asks_again, never_pulled
-from veil.runtime.images.reference import parse_reference
-from veil.runtime.machine.netns import tcp_socket
-from veil.runtime.ports import (
+from veil.host.runtime.ids import check_id
+from veil.host.runtime.images.credentials import RegistryLogin
+from veil.host.runtime.images.pull_policy import PullPolicy, asks_again, never_pulled
+from veil.host.runtime.images.reference import parse_reference
+from veil.host.runtime.machine.netns import tcp_socket
+from veil.host.runtime.ports import (
     Container,
     ContainerSpec,
     ContainerState,
@@ -32,7 +33,6 @@ from veil.runtime.ports import (
     RuntimeEvent,
     Stats,
 )
-from veil.types import Clock
 
 SIGKILL_CODE = 137
 SIGTERM_CODE = 143

@@ -4,10 +4,10 @@ import asyncio
 from pathlib import Path
 
 from tests.doubles.api import FakeNode, FakeWriter
-from veil.objects.canonical import Admitted
-from veil.objects.split import ObjectParts
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.split import ObjectParts
 
 
 def counted(places: int, replicas: int, reason: str = "", message: str = "") -> Obj:

@@ -13,8 +13,8 @@ from tests.e2e.cluster.dev_cluster import Cluster
 from tests.e2e.cluster.full_rounds import is_checked, place_until
 from tests.e2e.cluster.names import NODES
 from tests.waiting import eventually
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.placement.marks import MarkTranscript
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.placement.marks import MarkTranscript
 
 pytestmark = [pytest.mark.e2e, pytest.mark.own_node]
 

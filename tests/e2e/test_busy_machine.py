@@ -22,8 +22,8 @@ from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
 from tests.e2e.cluster.names import SECOND, THIRD
 from tests.seeds import SEED
 from tests.waiting import eventually
-from veil.agent.plan.keys import container_id
-from veil.types import Generation, ReplicaKey
+from veil.base.types import Generation, ReplicaKey
+from veil.host.agent.plan.keys import container_id
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node]
 

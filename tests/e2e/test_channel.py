@@ -15,7 +15,7 @@ import pytest
 from bench.channel import BLOCK_S, slow_down
 from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime
 from tests.waiting import eventually
-from veil.dev.layout import Layout
+from veil.cli.dev_cluster.layout import Layout
 
 UP_TIMEOUT_S = 180.0
 

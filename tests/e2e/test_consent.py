@@ -13,8 +13,8 @@ from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, ep
 from tests.e2e.manual.sessions import Session
 from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
+from veil.base.types import Figures
 from veil.node.free_room.secret_reserve import FILE, SecretReserve
-from veil.types import Figures
 
 pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(600)]
 

@@ -10,9 +10,9 @@ from tests.browser.wallet import NAME, PAGE
 from tests.oidc.office import open_office
 from tests.oidc.provider import ADA, running_provider
 from tests.waiting import ENOUGH_S, until
-from veil.chain.records import Right
+from veil.base.types import Secret
 from veil.client.kubeconfig import KubeConfig, dump
-from veil.types import Secret
+from veil.cluster.chain.records import Right
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 
@@ -29,7 +29,7 @@ ANY_CERTIFICATE = "--ignore-certificate-errors"
 
 @pytest.fixture(autouse=True)
 def _patient_ports(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.inbound.web_port.HANDSHAKE_S", ENOUGH_S)
+    monkeypatch.setattr("veil.cluster.inbound.web_port.HANDSHAKE_S", ENOUGH_S)
 
 
 def play(method: str, params: list[str]) -> Any:

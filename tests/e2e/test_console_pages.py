@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.waiting import ENOUGH_S
-from veil.console.server import Console
+from veil.api.console.server import Console
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 

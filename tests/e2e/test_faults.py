@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, kill, restart_node
 from tests.e2e.cluster.names import IS_FOUNDED, SECOND, THIRD
 from tests.waiting import eventually
-from veil.placement.settings import PRESETS
+from veil.secrecy.placement.settings import PRESETS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

@@ -14,8 +14,8 @@ from tests.e2e.cluster.names import HOME, THIRD
 from tests.e2e.cluster.permissions import Permission
 from tests.integration.gitops.git_servers import Work
 from tests.waiting import eventually
-from veil.chain.events.logs import topic_of
-from veil.wire.objects import KINDS
+from veil.cluster.chain.events.logs import topic_of
+from veil.model.wire.objects import KINDS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.GIT_FOLDERS)]
 
@@ -163,7 +163,7 @@ def reached(phase: str, node: psutil.Process, writes: Writes) -> bool:
 def _fetches(node: psutil.Process) -> bool:
     for process in node.children(recursive=True):
         with contextlib.suppress(psutil.NoSuchProcess):
-            if "veil.gitops.fetch.fetchd" in process.cmdline():
+            if "veil.features.gitops.fetch.fetchd" in process.cmdline():
                 return True
     return False
 

@@ -14,14 +14,14 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster
 from tests.waiting import eventually, until
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity
+from veil.base.types import Address, Digest, Shard
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, NotYet
-from veil.identity import Identity
-from veil.placement.rules.ranking import shard_of
-from veil.types import Address, Digest, Shard
-from veil.wire.nodes import prove_possession
+from veil.model.wire.nodes import prove_possession
+from veil.secrecy.placement.rules.ranking import shard_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(300)]
 FOREVER = bool(os.environ.get("EVERY_NUMBER"))

@@ -13,7 +13,7 @@ from tests.e2e.cluster.images import manifest_of
 from tests.e2e.cluster.names import HOME
 from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
-from veil.runtime.images.busybox import busybox_layer
+from veil.host.runtime.images.busybox import busybox_layer
 
 pytestmark = pytest.mark.e2e
 BUSYBOX = "veil.dev/busybox:1"

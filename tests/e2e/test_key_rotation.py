@@ -11,12 +11,12 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, condition, epochs, hold, key, own_status, switch_to
 from tests.waiting import eventually
-from veil.ceremony.sealing_keys import SealingKeys
+from veil.base.identity import Identity
+from veil.base.types import Digest
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import Untrusted
-from veil.identity import Identity
-from veil.mesh.blobs import BlobStore
-from veil.types import Digest
-from veil.wire.dealers import decode_epoch
+from veil.model.wire.dealers import decode_epoch
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(480)]
 

@@ -1,6 +1,6 @@
 """The manual's "What is hidden from whom", and what parties learn besides: each is played with everything that it is given.
 
-tests/unit/access has the same for every single question.
+tests/unit/secrecy/access has the same for every single question.
 
 One sealed workload runs on the second node, and was applied on the first. The third runs none of it; in a cluster of three
 it is in the committee and one of each shard's coordinators, so that it hears whatever a member can.

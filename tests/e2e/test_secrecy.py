@@ -16,7 +16,7 @@ from tests.e2e.cluster.chain_state import stored_bytes
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.names import IS_FOUNDED, SECOND
 from tests.waiting import eventually
-from veil.types import public_name
+from veil.base.types import public_name
 
 pytestmark = [pytest.mark.e2e]
 

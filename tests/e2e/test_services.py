@@ -16,8 +16,8 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
 from tests.e2e.cluster.names import HOME, NAMESPACE
 from tests.e2e.cluster.sites import ask
 from tests.waiting import eventually
+from veil.base.settings.loading import load_settings
 from veil.node.runtimes import make_image_store
-from veil.settings.loading import load_settings
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node]
 

@@ -12,7 +12,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.names import HOME, IS_FOUNDED
 from tests.waiting import eventually
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 pytestmark = pytest.mark.e2e
 

@@ -12,14 +12,14 @@ from pathlib import Path
 
 from bench.mesh.wires import NAMESPACES, prefix_of
 from tests.guardian.runs import Run
-from veil.agent.network.networks import bridge_name, networks_in
 from veil.errors import VeilError
-from veil.runtime.daemon import PrivateContainerd, cgroup_of
-from veil.runtime.machine.cni import ADDRESSES
-from veil.runtime.machine.detached import ProcessId, identify, read_record
-from veil.runtime.machine.disk_use import remove_tree
-from veil.runtime.machine.leftovers import cgroup_members, cgroup_roots, kill_all, remove_cgroups
-from veil.runtime.machine.mounts import unmount_below
+from veil.host.agent.network.networks import bridge_name, networks_in
+from veil.host.runtime.daemon import PrivateContainerd, cgroup_of
+from veil.host.runtime.machine.cni import ADDRESSES
+from veil.host.runtime.machine.detached import ProcessId, identify, read_record
+from veil.host.runtime.machine.disk_use import remove_tree
+from veil.host.runtime.machine.leftovers import cgroup_members, cgroup_roots, kill_all, remove_cgroups
+from veil.host.runtime.machine.mounts import unmount_below
 
 ROUNDS_MAX = 20
 """Of killing: what is killed may have started something in that moment."""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.detached import ProcessId, identify
 
 ROOT = Path(__file__).parents[2]
 

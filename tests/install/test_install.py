@@ -16,10 +16,10 @@ NODE_MB, MEMBER_MB = 420, 520
 """At most, without and with what evaluates."""
 
 NEED_THE_EVALUATOR = (
-    "ceremony/joint",
-    "fhe/circuits/test_scores.py",
-    "fhe/joint/test_epoch.py",
-    "fhe/joint/test_run.py",
+    "secrecy/ceremony/joint",
+    "secrecy/fhe/circuits/test_scores.py",
+    "secrecy/fhe/joint/test_epoch.py",
+    "secrecy/fhe/joint/test_run.py",
     "node/renewal",
 )
 """Unit tests that evaluate or deal keys."""
@@ -27,9 +27,9 @@ TOOLS = ("hatchling", "hypothesis", "looptime", "pytest", "pytest-asyncio", "pyt
 
 DEAL_AND_EVALUATE = """
 import asyncio
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.keys.ceremony import hold_ceremony
-from veil.identity import Identity
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.keys.ceremony import hold_ceremony
+from veil.base.identity import Identity
 
 async def main():
     dealt = await hold_ceremony(1, [Identity.generate().peer_id], threshold=1, parameters="flooded")
@@ -82,9 +82,7 @@ def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> No
     """Its unit tests that `make test` runs, on the newest Python."""
     environment = Environment(interpreter(PYTHONS[-1]), tmp_path / "tested")
     environment.run("pip", "install", wheel, *TOOLS)
-    tests = [
-        f"tests/unit/{part}" for part in ("agent", "api", "ceremony", "fhe", "node", "objects", "placement", "runtime", "store")
-    ]
+    tests = [f"tests/unit/{part}" for part in ("api", "node", "secrecy", "host/agent", "host/runtime", "model/store")]
     ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]
     with tempfile.TemporaryDirectory() as short:  # pytest's own choice would leave no room for the paths of sockets
         options = ("-q", "-m", "not long", "--disable-warnings", f"--basetemp={short}", *ignored)

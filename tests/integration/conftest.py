@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.integration.runtime.image_registry import Registry, serving
-from veil.runtime import daemon
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime import daemon
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 
 @pytest.fixture(scope="session", autouse=True)

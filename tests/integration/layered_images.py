@@ -6,8 +6,8 @@ import tarfile
 from pathlib import Path
 from typing import Any
 
-from veil.runtime.images.layout_writer import CONFIG_TYPE, LayoutWriter
-from veil.runtime.images.oci import architecture, sha256
+from veil.host.runtime.images.layout_writer import CONFIG_TYPE, LayoutWriter
+from veil.host.runtime.images.oci import architecture, sha256
 
 NAME = "veil.dev/layers:1"
 WRITTEN_S = 1_000_000_000

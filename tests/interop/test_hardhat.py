@@ -15,9 +15,9 @@ import pytest
 from tests.integration.chain.conformance import CASES
 from tests.integration.chain.deployed import Deployed, deployed_on
 from tests.integration.chain.liar import Answer, liar
-from veil.chain.endpoints.rpc import Rpc
+from veil.base.types import Address
+from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
-from veil.types import Address
 
 HERE = Path(__file__).parent
 NODE = next(iter(HERE.glob("node_modules/node-linux-*/bin/node")), None)

@@ -16,12 +16,12 @@ import trio
 from libp2p.host.ping import PingService
 
 from tests.integration.mesh import sites
+from veil.base.identity import parse_peer_id, peer_id_text
+from veil.base.types import PeerId
+from veil.cluster.mesh.framing import pack
+from veil.cluster.mesh.meshd.host import _id_of
+from veil.cluster.mesh.messages import REQUEST_PROTOCOL, ReplyHead, RequestHead
 from veil.errors import MeshUnavailable
-from veil.identity import parse_peer_id, peer_id_text
-from veil.mesh.framing import pack
-from veil.mesh.meshd.host import _id_of
-from veil.mesh.messages import REQUEST_PROTOCOL, ReplyHead, RequestHead
-from veil.types import PeerId
 
 HERE = Path(__file__).parent
 

@@ -11,9 +11,9 @@ from tests.kube_rules.real_api import CORE, Answer, RealApi
 from tests.seeds import SEED
 from tests.waiting import blocking_until
 from veil.errors import InvalidInput
-from veil.kube_rules.duration import parse_duration, parse_go_duration
-from veil.kube_rules.quantity import amount, parse_bytes, parse_cpu
-from veil.manifest.values.whole_figures import with_whole_figures
+from veil.model.kube_rules.duration import parse_duration, parse_go_duration
+from veil.model.kube_rules.quantity import amount, parse_bytes, parse_cpu
+from veil.model.manifest.values.whole_figures import with_whole_figures
 
 CASES = 100 * ROUNDS
 SUFFIXES = (

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from tests.kube_rules.real_api import RealApi
 from veil.api.kinds import KINDS
-from veil.kube_rules.merge_keys import SETS, identifying_fields, merge_key
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.merge_keys import SETS, identifying_fields, merge_key
 
 PATCH_KEY = "x-kubernetes-patch-merge-key"
 COMPUTED = ("Node", "ServiceAccount", "EndpointSlice")

@@ -16,8 +16,8 @@ import pytest
 from tests.integration.kube_rules.local_kubectl import ROUNDS
 from tests.kube_rules.real_api import CORE, RealApi
 from tests.seeds import SEED
-from veil.kube_rules.ownership import FieldConflicts, apply, managed_fields_after_update
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.ownership import FieldConflicts, apply, managed_fields_after_update
 
 STEPS = 12
 TEMPLATES = f"{CORE}/podtemplates"

@@ -9,9 +9,9 @@ import pytest
 from tests.integration.kube_rules.local_kubectl import ROUNDS
 from tests.kube_rules.real_api import CORE, DEPLOYMENTS, RealApi
 from tests.seeds import SEED
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.kube_rules.selectors import selector, selects
-from veil.types import Obj
+from veil.model.kube_rules.selectors import selector, selects
 
 CASES = 100 * ROUNDS
 KEYS = ("app", "tier", "example.org/x", "in", "notin", "A_b")

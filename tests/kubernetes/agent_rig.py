@@ -8,19 +8,19 @@ from pathlib import Path
 from typing import Any
 
 from tests.kubernetes.given import GivenNamespace, eventually
-from tests.unit.pods.objects.instances import HERE, container, instance_of, workload
-from veil.agent.grace import Grace
-from veil.agent.machine.image_pulls import EveryImage, ImagePolicy
-from veil.agent.plan.keys import DesiredInstance
-from veil.pods.instances.agent import PodAgent
-from veil.pods.instances.starts import PodSetup
-from veil.pods.marks import INSTANCE, OWNER_NAME
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.network.networks import PodNetworks
-from veil.pods.rights import RIGHTS
-from veil.services.gateway_supervisor import GatewaySupervisor
-from veil.types import LogOptions, Obj, ReplicaKey, SystemClock
-from veil.wire.placement.rounds import InstanceStatus
+from tests.unit.features.kubernetes_member.objects.instances import HERE, container, instance_of, workload
+from veil.base.types import LogOptions, Obj, ReplicaKey, SystemClock
+from veil.features.kubernetes_member.instances.agent import PodAgent
+from veil.features.kubernetes_member.instances.starts import PodSetup
+from veil.features.kubernetes_member.marks import INSTANCE, OWNER_NAME
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.network.networks import PodNetworks
+from veil.features.kubernetes_member.rights import RIGHTS
+from veil.host.agent.grace import Grace
+from veil.host.agent.machine.image_pulls import EveryImage, ImagePolicy
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.services.gateway_supervisor import GatewaySupervisor
+from veil.model.wire.placement.rounds import InstanceStatus
 
 SERVING = "trap 'exit 0' TERM; while true; do sleep 1 & wait; done"
 

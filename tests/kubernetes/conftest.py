@@ -8,7 +8,7 @@ import pytest
 from bench.kubernetes.cluster import Kubernetes, kubernetes, unavailable
 from bench.mesh.wires import wires
 from tests.kubernetes.given import GivenNamespace, give_namespace, make_priority_classes
-from veil.pods.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
 
 TEST_DEADLINE_S = 900
 _NUMBERS = itertools.count(1)

@@ -7,9 +7,9 @@ from typing import Any
 
 from bench.kubernetes.cluster import Kubernetes
 from tests.waiting import until
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import Obj
 from veil.client.kubeconfig import KubeConfig
-from veil.settings.groups import KubernetesSettings
-from veil.types import Obj
 
 DEADLINE_S = 240.0
 POLL_S = 0.2

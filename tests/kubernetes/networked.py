@@ -14,21 +14,21 @@ from pathlib import Path
 import yaml
 
 from tests.kubernetes.given import GivenNamespace, eventually
-from veil.agent.plan.keys import DesiredInstance
-from veil.identity import Identity
-from veil.pods.kinds import PODS
-from veil.pods.marks import ROLE, PodRole, instance_labels
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.network.networks import PodNetworks
-from veil.services.gateway_supervisor import GatewaySupervisor
-from veil.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import issue_ticket
-from veil.settings.groups import KubernetesSettings
-from veil.settings.values import Destination
-from veil.types import ClusterId, Generation, Obj, PeerId, ReplicaKey, Secret, SystemClock
-from veil.wire.codec import encode
-from veil.wire.objects import Resources, object_id
+from veil.base.identity import Identity
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.settings.values import Destination
+from veil.base.types import ClusterId, Generation, Obj, PeerId, ReplicaKey, Secret, SystemClock
+from veil.features.kubernetes_member.kinds import PODS
+from veil.features.kubernetes_member.marks import ROLE, PodRole, instance_labels
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.network.networks import PodNetworks
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.services.gateway_supervisor import GatewaySupervisor
+from veil.host.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Resources, object_id
 
 POLICIES = Path(__file__).parents[2] / "packaging/helm/veil-member/templates/policies.yaml"
 CLUSTER, HOME = ClusterId(b"c" * 32), Identity(Secret(b"h" * 32))
@@ -234,7 +234,7 @@ def plain_node(directory: Path) -> Iterator[ToldNode]:
     node = ToldNode(directory, CarrierSupervisor(directory, address="", listen="", cgroup=""))
     node.supervisor.tell([])
     files = [str(directory / STATE), str(directory / "peer.key")]
-    with program("-m", "veil.services.carrier.process", *files, "127.0.0.1", f"0.0.0.0:{PEERS_PORT}"):
+    with program("-m", "veil.host.services.carrier.process", *files, "127.0.0.1", f"0.0.0.0:{PEERS_PORT}"):
         yield node
 
 

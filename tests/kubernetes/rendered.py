@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from tests.kubernetes.given import GivenNamespace
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 ROOT = Path(__file__).parents[2]
 HELM = shutil.which("helm") or shutil.which("helm", path=str(ROOT / ".setup" / "clients" / "helm" / "bin"))

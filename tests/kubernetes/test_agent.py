@@ -9,17 +9,17 @@ import pytest
 from bench.kubernetes.storage import add_storage
 from tests.kubernetes.agent_rig import SERVING, AgentRig, agent_rig, desired, shell
 from tests.kubernetes.given import GivenNamespace, eventually
-from tests.unit.pods.objects.instances import container
-from veil.agent.grace import Grace
-from veil.agent.machine.image_pulls import EveryImage, Refusal
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.volumes.data_directories import KEPT_S, KeptData
+from tests.unit.features.kubernetes_member.objects.instances import container
+from veil.base.types import Obj, SystemClock
 from veil.errors import RuntimeUnavailable
-from veil.pods.instances.claims import LEFT, prune_claims
-from veil.pods.kinds import CLAIMS
-from veil.pods.namespace import KubernetesNamespace
-from veil.types import Obj, SystemClock
-from veil.wire.claims import home_name
+from veil.features.kubernetes_member.instances.claims import LEFT, prune_claims
+from veil.features.kubernetes_member.kinds import CLAIMS
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.agent.grace import Grace
+from veil.host.agent.machine.image_pulls import EveryImage, Refusal
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.volumes.data_directories import KEPT_S, KeptData
+from veil.model.wire.claims import home_name
 
 EVERYTHING = "deployments,statefulsets,jobs,pods,secrets"
 DEAF = "trap '' TERM; while true; do sleep 1; done"

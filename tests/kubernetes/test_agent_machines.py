@@ -9,11 +9,11 @@ import pytest
 from bench.kubernetes.storage import add_storage
 from tests.kubernetes.agent_rig import SERVING, AgentRig, agent_rig, desired, shell
 from tests.kubernetes.given import GivenNamespace, eventually
-from veil.agent.plan.keys import DesiredInstance
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.pods.marks import INSTANCE
-from veil.pods.namespace import KubernetesNamespace
-from veil.types import Obj
+from veil.features.kubernetes_member.marks import INSTANCE
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.agent.plan.keys import DesiredInstance
 
 SHORT: Obj = {"terminationGracePeriodSeconds": 2}
 WITH_DATA: Obj = {

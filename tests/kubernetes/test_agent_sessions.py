@@ -10,10 +10,10 @@ import pytest
 
 from tests.kubernetes.agent_rig import SERVING, AgentRig, agent_rig, desired, shell
 from tests.kubernetes.given import DEADLINE_S, GivenNamespace, eventually
+from veil.base.types import LogOptions
 from veil.errors import ContainerFailed, InvalidInput, NotFound
-from veil.pods.namespace import KubernetesNamespace
-from veil.runtime.ports import ExecSession
-from veil.types import LogOptions
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.runtime.ports import ExecSession
 
 
 @pytest.fixture

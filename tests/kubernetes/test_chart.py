@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from tests.kubernetes.rendered import HELM, ROOT
-from veil.settings.loading import NO_SETTINGS, load_settings
-from veil.settings.node import settings_by_variable
-from veil.types import Obj
+from veil.base.settings.loading import NO_SETTINGS, load_settings
+from veil.base.settings.node import settings_by_variable
+from veil.base.types import Obj
 
 pytestmark = pytest.mark.skipif(HELM is None, reason="there is no helm: `make .setup/clients` fetches it")
 

@@ -9,15 +9,15 @@ from bench.kubernetes.cluster import Kubernetes
 from bench.kubernetes.image import build_veil, load_veil
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
-from veil.pods.guard.heartbeat import PERIOD_S, LeaseHeartbeat
-from veil.pods.installation import guard_problem
-from veil.pods.kinds import CONTROLLERS, DEPLOYMENTS, JOBS, LEASES, PODS, STATEFULSETS
-from veil.pods.marks import FENCED, GUARD_NAME, LEASE_NAME, ROLE, PodRole
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.room.placeholder import placeholder_pod
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.settings.groups import KubernetesSettings
-from veil.types import NOTHING, Obj, SystemClock
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import NOTHING, Obj, SystemClock
+from veil.features.kubernetes_member.guard.heartbeat import PERIOD_S, LeaseHeartbeat
+from veil.features.kubernetes_member.installation import guard_problem
+from veil.features.kubernetes_member.kinds import CONTROLLERS, DEPLOYMENTS, JOBS, LEASES, PODS, STATEFULSETS
+from veil.features.kubernetes_member.marks import FENCED, GUARD_NAME, LEASE_NAME, ROLE, PodRole
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.room.placeholder import placeholder_pod
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 LONG_LEASE_S = 3600.0
 """While the node is to count as alive, no pause of the test's machine is that long."""

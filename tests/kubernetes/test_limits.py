@@ -5,18 +5,18 @@ from dataclasses import replace
 import pytest
 
 from tests.kubernetes.given import GivenNamespace, eventually
-from tests.unit.pods.objects.instances import HERE, container, pod_of, rendered
+from tests.unit.features.kubernetes_member.objects.instances import HERE, container, pod_of, rendered
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import Figures, Obj
 from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.node_checks import Level
 from veil.errors import Forbidden, InvalidInput
-from veil.pods.kinds import PODS, QUOTAS
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.network.pod_network import pod_network
-from veil.pods.network.trial import trial_pod
-from veil.pods.room.placeholder import placeholder_pod
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.settings.groups import KubernetesSettings
-from veil.types import Figures, Obj
+from veil.features.kubernetes_member.kinds import PODS, QUOTAS
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.network.pod_network import pod_network
+from veil.features.kubernetes_member.network.trial import trial_pod
+from veil.features.kubernetes_member.room.placeholder import placeholder_pod
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE)
 WHOLE = Figures(cpu_milli=500, memory_bytes=1 << 30, disk_bytes=1 << 30, gpu_count=0)

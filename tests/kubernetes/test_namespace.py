@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from tests.kubernetes.given import GivenNamespace, eventually
+from veil.base.types import Obj
 from veil.client import requests
 from veil.client.kinds import CORE_NODES
 from veil.client.mirror import Mirror
 from veil.errors import AlreadyExists, Conflict, Forbidden, RuntimeUnavailable
-from veil.pods.kinds import CLAIMS, SECRETS
-from veil.pods.marks import OWNER_NAME
-from veil.pods.namespace import KubernetesNamespace
-from veil.types import Obj
+from veil.features.kubernetes_member.kinds import CLAIMS, SECRETS
+from veil.features.kubernetes_member.marks import OWNER_NAME
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
 
 LARGE = "x" * 700_000
 

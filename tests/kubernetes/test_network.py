@@ -17,19 +17,19 @@ from bench.kubernetes.image import build_veil, load_veil
 from tests.kubernetes import networked
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.networked import CLUSTER, PEERS_PORT, PORT, SERVER, NetworkedMember, service, wanted
-from veil.pods.kinds import NETWORK_POLICIES, PODS, SERVICES
-from veil.pods.marks import PodRole
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.network import networks, trial
-from veil.pods.network.routing import NO_PORTS
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.services.meeting import make_token
-from veil.services.state import Meeting, ServedInstance, ServiceAddress
-from veil.settings.groups import KubernetesSettings
-from veil.settings.values import Destination
-from veil.types import Obj, SystemRandom
-from veil.wire.codec import encode
-from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, ReadPolicy, RuledWorkload
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.settings.values import Destination
+from veil.base.types import Obj, SystemRandom
+from veil.features.kubernetes_member.kinds import NETWORK_POLICIES, PODS, SERVICES
+from veil.features.kubernetes_member.marks import PodRole
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.network import networks, trial
+from veil.features.kubernetes_member.network.routing import NO_PORTS
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.services.meeting import make_token
+from veil.host.services.state import Meeting, ServedInstance, ServiceAddress
+from veil.model.wire.codec import encode
+from veil.model.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, ReadPolicy, RuledWorkload
 
 PUBLIC, OTHER_PUBLIC = "203.0.113.1", "203.0.113.2"
 """The control plane's machine has these addresses too. They are kept for documentation, and count as the internet."""

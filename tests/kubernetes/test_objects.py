@@ -13,20 +13,20 @@ from bench.kubernetes.cluster import Kubernetes
 from bench.kubernetes.storage import add_storage
 from tests.integration.runtime.image_registry import LOGIN, auths, serving
 from tests.kubernetes.given import GivenNamespace, eventually
-from tests.unit.pods.objects.every_field import EVERYTHING_HERE, OBJECTS, every_field
-from tests.unit.pods.objects.instances import HERE, container, instance_of, pod_of, rendered, workload
+from tests.unit.features.kubernetes_member.objects.every_field import EVERYTHING_HERE, OBJECTS, every_field
+from tests.unit.features.kubernetes_member.objects.instances import HERE, container, instance_of, pod_of, rendered, workload
+from veil.base.types import Obj
 from veil.client import requests
-from veil.kube_rules.quantity import parse_bytes, parse_cpu
-from veil.manifest.kubernetes.cronjobs import workload_for
-from veil.manifest.validation.validate import read
-from veil.pods.kinds import CLAIMS, CONTROLLERS, JOBS, PODS, QUOTAS, SECRETS
-from veil.pods.marks import INSTANCE
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.objects.controllers import switch
-from veil.pods.objects.instance import InstanceObjects, objects_of
-from veil.pods.objects.refusal import refusal
-from veil.runtime.images.busybox import build_busybox
-from veil.types import Obj
+from veil.features.kubernetes_member.kinds import CLAIMS, CONTROLLERS, JOBS, PODS, QUOTAS, SECRETS
+from veil.features.kubernetes_member.marks import INSTANCE
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.objects.controllers import switch
+from veil.features.kubernetes_member.objects.instance import InstanceObjects, objects_of
+from veil.features.kubernetes_member.objects.refusal import refusal
+from veil.host.runtime.images.busybox import build_busybox
+from veil.model.kube_rules.quantity import parse_bytes, parse_cpu
+from veil.model.manifest.kubernetes.cronjobs import workload_for
+from veil.model.manifest.validation.validate import read
 
 MANIFESTS = Path(__file__).parents[2] / "manifests"
 STAY = "trap 'exit 0' TERM; while :; do sleep 1 & wait $!; done"

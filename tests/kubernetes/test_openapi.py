@@ -4,8 +4,8 @@ import json
 from collections.abc import Iterator
 
 from bench.kubernetes.cluster import Kubernetes
-from veil.manifest.fates.messages import fields_of, table
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.fates.messages import fields_of, table
 
 
 def missing(definitions: Obj, name: str, message: str, seen: set[str]) -> Iterator[str]:

@@ -4,16 +4,16 @@ from dataclasses import replace
 
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import Obj
 from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.pods.installation import InstallationCheck
-from veil.pods.kinds import SECRETS
-from veil.pods.marks import OWNER_NAME
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.rights import RIGHTS, missing_rights
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.settings.groups import KubernetesSettings
-from veil.types import Obj
+from veil.features.kubernetes_member.installation import InstallationCheck
+from veil.features.kubernetes_member.kinds import SECRETS
+from veil.features.kubernetes_member.marks import OWNER_NAME
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.rights import RIGHTS, missing_rights
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE)
 

@@ -12,8 +12,8 @@ from tests.doubles.api import FakeNode
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking, path_of
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.seeds import SEED
+from veil.base.types import Obj
 from veil.client.kinds import RBAC_GROUP
-from veil.types import Obj
 
 VERBS = ("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection")
 RESOURCES = (

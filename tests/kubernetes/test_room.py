@@ -9,17 +9,17 @@ import pytest
 
 from tests.kubernetes.given import GivenNamespace, eventually, give_namespace
 from tests.kubernetes.rendered import rendered
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey, SystemClock, together
 from veil.client.mirror import Mirror
 from veil.errors import Forbidden
-from veil.kube_rules.quantity import parse_cpu
-from veil.pods.kinds import PODS, QUOTAS
-from veil.pods.marks import OWNER_NAME, instance_annotations, instance_labels
-from veil.pods.namespace import KubernetesNamespace
-from veil.pods.room.capacity import HeldCapacity
-from veil.pods.room.keeper import PERIOD_S, PlaceholderKeeper
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.settings.groups import KubernetesSettings
-from veil.types import NOTHING, Figures, Generation, Obj, ObjectId, ReplicaKey, SystemClock, together
+from veil.features.kubernetes_member.kinds import PODS, QUOTAS
+from veil.features.kubernetes_member.marks import OWNER_NAME, instance_annotations, instance_labels
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.room.capacity import HeldCapacity
+from veil.features.kubernetes_member.room.keeper import PERIOD_S, PlaceholderKeeper
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.model.kube_rules.quantity import parse_cpu
 
 GPU = "example.com/gpu"
 SETTINGS = KubernetesSettings(image=BUSYBOX_IMAGE, gpu_resource=GPU)

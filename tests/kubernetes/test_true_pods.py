@@ -12,8 +12,8 @@ import pytest
 
 from bench.kubernetes.cluster import Kubernetes
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 Kubectl = Callable[..., str]
 

@@ -18,8 +18,8 @@ from tests.machine.guest import PATIENCE_S, lay_cable, processor
 from tests.machine.member import Member, soon
 from tests.machine.pads import made_on_the_host
 from tests.machine.programs import DIARY, ready
-from veil.dev.down import down
-from veil.dev.steps import Steps
+from veil.cli.dev_cluster.down import down
+from veil.cli.dev_cluster.steps import Steps
 
 VERSIONS = "uname -r; dpkg-query -W veil base-files systemd apparmor containerd runc"
 

@@ -16,11 +16,11 @@ from tests.machine.disk import GUEST, HOST, typed
 from tests.machine.guest import PATIENCE_S, Guest, lend_port
 from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
-from veil.chain.devchain import DevChain
-from veil.dev.layout import Layout
-from veil.dev.settings import DevPlan
-from veil.dev.steps import Steps
-from veil.dev.up import up
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.settings import DevPlan
+from veil.cli.dev_cluster.steps import Steps
+from veil.cli.dev_cluster.up import up
+from veil.cluster.chain.devchain import DevChain
 
 OUTSIDE = {"VEIL_PRESET": "wan", "VEIL_LIBP2P_LISTEN": f"/ip4/{HOST}/tcp/0", "VEIL_NODE_TAINTS": "committee=only"}
 

@@ -1,4 +1,4 @@
-"""Lends an emulated guest the host's processor for one function, :func:`veil.fhe.pads.batch.make`.
+"""Lends an emulated guest the host's processor for one function, :func:`veil.secrecy.fhe.pads.batch.make`.
 
 Emulated, it takes minutes, and a node calls it at each start. Function, key and proofs are the real ones, and the committee
 checks the pads as it does any node's. In `make test-package` the same service makes its own.
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.machine.disk import HOST
 from tests.machine.guest import Guest
-from veil.fhe.pads import batch
+from veil.secrecy.fhe.pads import batch
 
 PORT = 7000
 

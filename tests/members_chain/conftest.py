@@ -7,7 +7,7 @@ import pytest
 
 from bench.chain.member_machines import PROGRAMS, MemberMachine
 from veil.cli.main import run
-from veil.members_chain.programs.install import FOLDERS, missing_programs
+from veil.cluster.members_chain.programs.install import FOLDERS, missing_programs
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -12,10 +12,10 @@ from pathlib import Path
 from bench.chain.member_machines import WORKLOAD, MemberMachine, MemberMachines, level, member_machines
 from bench.mesh.wires import Wires, wires
 from tests.storms.disk import Disk
-from veil.members_chain.programs.comet import CometClient
-from veil.members_chain.programs.comet_setup import comet_id
-from veil.runtime.machine.mounts import unmount_below
-from veil.wire.objects import object_id
+from veil.cluster.members_chain.programs.comet import CometClient
+from veil.cluster.members_chain.programs.comet_setup import comet_id
+from veil.host.runtime.machine.mounts import unmount_below
+from veil.model.wire.objects import object_id
 
 log = logging.getLogger(__name__)
 NAMES = ("alpha", "beta", "gamma", "witness")

@@ -5,13 +5,13 @@ import base64
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from bench.chain.member_machines import MemberMachine
-from veil.members_chain.programs.abci import _field, _varint
-from veil.members_chain.programs.comet import CometClient
-from veil.members_chain.programs.comet_setup import comet_id
-from veil.members_chain.programs.geth import from_hex
-from veil.members_chain.registry import selector
-from veil.members_chain.rules.blocks import TIP_WEI
-from veil.members_chain.rules.membership import POWER
+from veil.cluster.members_chain.programs.abci import _field, _varint
+from veil.cluster.members_chain.programs.comet import CometClient
+from veil.cluster.members_chain.programs.comet_setup import comet_id
+from veil.cluster.members_chain.programs.geth import from_hex
+from veil.cluster.members_chain.registry import selector
+from veil.cluster.members_chain.rules.blocks import TIP_WEI
+from veil.cluster.members_chain.rules.membership import POWER
 
 
 async def transaction(sender: MemberMachine, *, price_wei: int = 2 * TIP_WEI) -> bytes:

@@ -15,16 +15,16 @@ import pytest_asyncio
 from bench.chain.member_machines import MemberMachine
 from tests.integration.chain.conformance import CASES, following
 from tests.integration.chain.deployed import Deployed, deployed_on
-from veil.chain.devchain import WEI_PER_ETHER
-from veil.chain.governance.deploy import NOWHERE, sending
-from veil.chain.transactions.sender import Sender
-from veil.members_chain.founding import prepare
-from veil.members_chain.programs.children import until_it_answers
-from veil.members_chain.programs.comet_setup import BlockPace
-from veil.members_chain.programs.geth import GethClient, from_hex
-from veil.members_chain.rules.genesis import ConsensusStart, Genesis
-from veil.members_chain.service import ChainService
-from veil.types import Address, SystemClock
+from veil.base.types import Address, SystemClock
+from veil.cluster.chain.devchain import WEI_PER_ETHER
+from veil.cluster.chain.governance.deploy import NOWHERE, sending
+from veil.cluster.chain.transactions.sender import Sender
+from veil.cluster.members_chain.founding import prepare
+from veil.cluster.members_chain.programs.children import until_it_answers
+from veil.cluster.members_chain.programs.comet_setup import BlockPace
+from veil.cluster.members_chain.programs.geth import GethClient, from_hex
+from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
+from veil.cluster.members_chain.service import ChainService
 
 WITH_REORGS = (following.reorg_while_following, following.reorg_while_away)
 

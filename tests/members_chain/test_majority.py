@@ -7,8 +7,8 @@ import pytest
 
 from bench.chain.member_machines import level, member_machines
 from tests.members_chain.misbehaviour import transaction
-from veil.members_chain.programs.comet import CometClient
-from veil.members_chain.status import chain_status
+from veil.cluster.members_chain.programs.comet import CometClient
+from veil.cluster.members_chain.status import chain_status
 
 
 @pytest.mark.timeout(480)

@@ -14,12 +14,12 @@ from bench.mesh.wires import wires
 from tests.members_chain.hosts import log
 from tests.storms.cables import Cable
 from tests.storms.disk import Disk
-from veil.chain.ports import NodeStatus
-from veil.members_chain.drain import WITHDRAWN, ask_to_withdraw
-from veil.members_chain.history import MembershipHistory
-from veil.members_chain.status import ask_for_block, chain_status
-from veil.members_chain.validator import NO_MAJORITY
-from veil.runtime.machine.mounts import unmount_below
+from veil.cluster.chain.ports import NodeStatus
+from veil.cluster.members_chain.drain import WITHDRAWN, ask_to_withdraw
+from veil.cluster.members_chain.history import MembershipHistory
+from veil.cluster.members_chain.status import ask_for_block, chain_status
+from veil.cluster.members_chain.validator import NO_MAJORITY
+from veil.host.runtime.machine.mounts import unmount_below
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -14,22 +14,22 @@ from msgspec.structs import replace
 
 from bench.chain.member_machines import MemberMachine, level, member_machines
 from tests.members_chain.misbehaviour import sign_twice, transaction
-from tests.unit.founding.lines import CHARTER, LINE
-from veil.chain.organisations.requests import JoinKind, sign_request
-from veil.chain.transactions.signer import LocalSigner
+from tests.unit.node.founding.lines import CHARTER, LINE
+from veil.base.identity import Identity
 from veil.cli.founding.invite import _with_checkpoint
 from veil.cli.founding.machine import NewMachine
+from veil.cluster.chain.organisations.requests import JoinKind, sign_request
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.members_chain.checkpoint import has_reached
+from veil.cluster.members_chain.programs.comet import CometClient
+from veil.cluster.members_chain.programs.geth import to_hex
+from veil.cluster.members_chain.programs.user import programs_user
+from veil.cluster.members_chain.rules.blocks import TIP_WEI
 from veil.errors import Untrusted
-from veil.founding.answers import OperatorAnswers
-from veil.founding.approval import approve_heard, cluster_at, requests_of
-from veil.founding.services import DetachedServices
-from veil.founding.words import six_words
-from veil.identity import Identity
-from veil.members_chain.checkpoint import has_reached
-from veil.members_chain.programs.comet import CometClient
-from veil.members_chain.programs.geth import to_hex
-from veil.members_chain.programs.user import programs_user
-from veil.members_chain.rules.blocks import TIP_WEI
+from veil.node.founding.answers import OperatorAnswers
+from veil.node.founding.approval import approve_heard, cluster_at, requests_of
+from veil.node.founding.services import DetachedServices
+from veil.node.founding.words import six_words
 
 
 @pytest.mark.short

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 from bench.chain.member_machines import MemberMachine, level, member_machines
 from tests.upgrade.released import check_out
-from veil.chain.organisations.requests import JoinKind
-from veil.members_chain.programs.user import runs_as_root
-from veil.members_chain.status import OLD_SERVICE, UPDATE_HINT
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.cluster.chain.organisations.requests import JoinKind
+from veil.cluster.members_chain.programs.user import runs_as_root
+from veil.cluster.members_chain.status import OLD_SERVICE, UPDATE_HINT
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 
 
 async def update(machine: MemberMachine) -> None:

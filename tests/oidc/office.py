@@ -19,9 +19,11 @@ from tests.doubles.clocks import HandClock
 from tests.doubles.ports import free_port
 from tests.oidc.provider import agree
 from tests.unit.cli.invocation import Ran
-from veil.access.authorizer import Authorizer, RolesInEffect
-from veil.access.roles import BoundRole, RoleKey
 from veil.api.access.tls import server_context
+from veil.api.signin.people import CONFIRM_S
+from veil.base.settings.groups import OidcSettings
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Obj, SystemRandom
 from veil.client import sign_in
 from veil.client.api import ApiClient
 from veil.client.authorities import fingerprint_of
@@ -30,10 +32,8 @@ from veil.client.requests import Call
 from veil.node.access.console import ConsoleListener
 from veil.node.access.listeners import Endpoint
 from veil.node.signin.capability import SignInCapability
-from veil.settings.groups import OidcSettings
-from veil.settings.node import NodeSettings
-from veil.signin.people import CONFIRM_S
-from veil.types import Obj, SystemRandom
+from veil.secrecy.access.authorizer import Authorizer, RolesInEffect
+from veil.secrecy.access.roles import BoundRole, RoleKey
 
 ROOT = Path(__file__).parents[2]
 VEIL = (sys.executable, "-m", "veil")

@@ -14,8 +14,8 @@ import pytest
 from yarl import URL
 
 from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.settings.groups import OidcSettings
-from veil.types import SystemClock
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import SystemClock
 
 PACKAGES = Path(__file__).parents[2] / ".setup" / "oidc" / "node_modules"
 ADA = "oidc:ada@example.org"

@@ -15,8 +15,8 @@ from tests.doubles.ports import free_port
 from tests.oidc.office import ROOT, VEIL, WAY_BACK, open_office
 from tests.oidc.provider import TYPED, answers
 from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.settings.groups import OidcSettings
-from veil.types import Obj, SystemClock
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import Obj, SystemClock
 
 DEX = os.environ.get("DEX", "")
 PERSON = {

@@ -16,8 +16,8 @@ from tests.doubles.ports import free_port
 from tests.oidc.office import ROOT, VEIL, open_office
 from tests.oidc.provider import ADA, TYPED, answers, trusting_session
 from veil.api.access.tls import ApiCertificates, ensure_certificates
-from veil.settings.groups import OidcSettings
-from veil.types import SystemClock
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import SystemClock
 
 KEYCLOAK = ROOT / ".setup" / "keycloak"
 GROUPS = {"claim.name": "groups", "full.path": "false", "id.token.claim": "true"}

@@ -13,7 +13,7 @@ import psutil
 
 from tests.organisations.operator import Operator
 from tests.waiting import eventually
-from veil.members_chain.programs.install import FOLDERS, PINNED, program
+from veil.cluster.members_chain.programs.install import FOLDERS, PINNED, program
 
 PREFIX = "/opt/veil"
 SETTINGS = {"VEIL_RUNTIME": "process", "VEIL_NODE_TAINTS": "keys=only", "VEIL_EVALUATOR_THREADS": "1", FOLDERS: "/opt/chain"}

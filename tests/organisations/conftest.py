@@ -12,7 +12,7 @@ from tests.organisations.founders import Founders
 from tests.organisations.installed import install
 from tests.organisations.organisations import Organisations
 from tests.storms.cluster import machines
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -16,9 +16,9 @@ from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.organisations.pages import blocks
 from tests.waiting import until
-from veil.runtime.machine.detached import ProcessId, identify, read_record
-from veil.runtime.machine.leftovers import kill_all
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.machine.detached import ProcessId, identify, read_record
+from veil.host.runtime.machine.leftovers import kill_all
 
 PAGE = "how-to/found-a-cluster.md"
 PATIENCE_S = 1200.0

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import psutil
 
-from veil.runtime.machine.detached import ProcessId, identify
-from veil.runtime.machine.mounts import mounts
+from veil.host.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.mounts import mounts
 
 
 def left_behind(directory: Path, *, besides: ProcessId | None = None) -> list[str]:

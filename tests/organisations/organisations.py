@@ -14,7 +14,7 @@ from pathlib import Path
 from tests.organisations.operator import Operator
 from tests.storms.cluster import Cluster
 from tests.waiting import until
-from veil.chain.transactions.signer import LocalSigner
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 REGISTRY, NODE, CEREMONY, UPKEEP = (
     f"how-to/{name}.md" for name in ("run-a-registry", "run-a-node", "hold-a-ceremony", "look-after-a-node")

@@ -13,7 +13,7 @@ import pytest
 from bench.mesh.nat_wires import NatWires, ipv6_of, lacks, nat_wires
 from tests.storms.cluster import MESH_PORT, Cluster, found, machines
 from tests.storms.machine import Machine
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 WHY_NOT = why_unavailable() or lacks()
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=f"needs machines of its own: {WHY_NOT}")

@@ -9,7 +9,7 @@ import pytest
 
 from tests.organisations.founders import Founders
 from tests.package.machines import LOAD_IMAGE, DebianMachine, founders_with
-from veil.types import Obj
+from veil.base.types import Obj
 
 pytestmark = pytest.mark.timeout(3600)
 

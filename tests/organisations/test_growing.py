@@ -9,7 +9,7 @@ import pytest
 from tests.organisations.booted import BootedMachine
 from tests.organisations.founders import Founders
 from tests.organisations.operator import Operator
-from veil.types import Obj
+from veil.base.types import Obj
 
 pytestmark = pytest.mark.timeout(3 * 3600)
 

@@ -19,7 +19,7 @@ from tests.organisations.pages import blocks
 from tests.readiness import until_ready
 from tests.storms.cluster import machines
 from tests.waiting import until
-from veil.ceremony.post.shelf import PostShelf
+from veil.secrecy.ceremony.post.shelf import PostShelf
 
 RUNS = 2
 """The fewest of which one is checked. The first epoch is made in so many runs, and the second by twins."""

@@ -9,7 +9,7 @@ import pytest
 
 from tests.integration.fhe.kernel.cases import FIXED_DIGEST
 from tests.processors.arm64 import ROOT, on_arm64
-from veil.fhe.evaluation.confinement import ALLOWED, RESTRICTED
+from veil.secrecy.fhe.evaluation.confinement import ALLOWED, RESTRICTED
 
 pytestmark = pytest.mark.timeout(900)
 

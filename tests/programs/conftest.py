@@ -11,8 +11,8 @@ import pytest
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.organisations.pages import blocks
 from tests.programs.desk import Desk
-from veil.chain.events.logs import topic_of
-from veil.wire.objects import KINDS, namespace_id
+from veil.cluster.chain.events.logs import topic_of
+from veil.model.wire.objects import KINDS, namespace_id
 
 _NUMBERS = count(1)
 

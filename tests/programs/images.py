@@ -12,8 +12,8 @@ from io import BytesIO
 from pathlib import Path
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
-from veil.runtime.images.busybox import PackedLayer, busybox_layer, write_image
-from veil.runtime.images.oci import sha256
+from veil.host.runtime.images.busybox import PackedLayer, busybox_layer, write_image
+from veil.host.runtime.images.oci import sha256
 
 PROGRAMS = ROOT / ".setup" / "programs"
 BASH = {"/bin/bash": Path("/bin/bash")}

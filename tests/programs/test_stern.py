@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.programs.desk import Desk
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 pytestmark = pytest.mark.timeout(900)
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from bench.mesh.wires import Wire
 from tests.integration.geth.chain import CHOSEN, Geth
-from veil.chain.devchain import find_anvil
-from veil.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.devchain import find_anvil
+from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
 
 PORT = 8545

@@ -19,24 +19,24 @@ from tests.storms.disk import Disk
 from tests.storms.machine import Machine
 from tests.storms.meanwhile import meanwhile
 from tests.waiting import until
-from veil.chain.client import RegistryChain
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.records import Right
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.base.types import Address, PeerId, Secret
+from veil.cli.dev_cluster.keys import publish_epoch, run_dev_ceremony
 from veil.client.api import ApiClient
 from veil.client.kinds import CORE_NAMESPACES, NODES
 from veil.client.kubeconfig import KubeConfig
-from veil.dev.keys import publish_epoch, run_dev_ceremony
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.records import Right
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import NodeUnavailable, NotFound
-from veil.identity import Identity, peer_id_text
-from veil.runtime.images.busybox import build_busybox
-from veil.runtime.machine.mounts import unmount_below
-from veil.settings.loading import write_settings
-from veil.types import Address, PeerId, Secret
-from veil.wire.codec import encode
-from veil.wire.nodes import prove_possession
-from veil.wire.objects import object_id
-from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy, changed, read_policy, write_policy
+from veil.host.runtime.images.busybox import build_busybox
+from veil.host.runtime.machine.mounts import unmount_below
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import prove_possession
+from veil.model.wire.objects import object_id
+from veil.model.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy, changed, read_policy, write_policy
 
 COMMITTEE = 3
 """The first machines; a majority of them decrypts, and they are the home nodes."""

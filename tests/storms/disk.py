@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from veil.runtime.machine.mounts import mount, mount_tmpfs
+from veil.host.runtime.machine.mounts import mount, mount_tmpfs
 
 SIZE_BYTES = 3 << 30
 """Room for a node's keys, images and journals, and more free than a node wants left. Memory is used only for what it holds."""

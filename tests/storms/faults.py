@@ -13,8 +13,8 @@ from tests.storms.judge import Possible, is_wanted
 from tests.storms.kernel import Replica
 from tests.storms.machine import PARTS, Machine
 from tests.storms.watch import Watch
-from veil.runtime.machine.detached import ProcessId
-from veil.runtime.machine.leftovers import KILL_DEADLINE_S, cgroup_members
+from veil.host.runtime.machine.detached import ProcessId
+from veil.host.runtime.machine.leftovers import KILL_DEADLINE_S, cgroup_members
 
 CHAIN = "chain"
 """The name of the chain's machine, where faults have names of machines."""

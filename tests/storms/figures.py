@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from veil.placement.settings import PRESETS, SILENT_LEASES
-from veil.placement.winner.fencing import FENCE_LEASES
+from veil.secrecy.placement.settings import PRESETS, SILENT_LEASES
+from veil.secrecy.placement.winner.fencing import FENCE_LEASES
 
 GRACE_S = 3
 """Of every workload's replicas, between SIGTERM and SIGKILL."""

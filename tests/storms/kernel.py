@@ -5,8 +5,8 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from veil.runtime.machine.detached import ProcessId, identify
-from veil.runtime.machine.leftovers import cgroup_roots
+from veil.host.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.leftovers import cgroup_roots
 
 VERSION = "STORM_VERSION"
 """The variable that tells one template of a workload from the next."""

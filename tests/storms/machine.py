@@ -19,10 +19,10 @@ import psutil
 from tests.storms.cables import Cable
 from tests.waiting import GaveUp, until
 from veil.errors import RuntimeUnavailable
-from veil.runtime.containerd.driver import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.machine.detached import ProcessId, identify
-from veil.runtime.machine.leftovers import kill_all
+from veil.host.runtime.containerd.driver import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.leftovers import kill_all
 
 T = TypeVar("T")
 
@@ -31,7 +31,7 @@ CONTAINERD_NAMESPACE = "veil"
 RESTART_S = 2.0
 """How long a service manager waits before it starts again what has ended."""
 
-PARTS = {"meshd": "veil.mesh.meshd", "evald": "veil.fhe.evaluation.evald", "controllers": "controllers"}
+PARTS = {"meshd": "veil.cluster.mesh.meshd", "evald": "veil.secrecy.fhe.evaluation.evald", "controllers": "controllers"}
 """The node's children, and the word that each has in its command line."""
 
 UP_TIMEOUT_S = 120.0

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.storms.figures import LONG, SHORT
-from veil.placement.settings import LAN, SILENT_LEASES
+from veil.secrecy.placement.settings import LAN, SILENT_LEASES
 
 pytestmark = pytest.mark.unit
 

@@ -11,11 +11,12 @@ pytestmark = pytest.mark.unit
 
 
 def given_up(round: int, minute: int) -> str:
-    return f"2026-12-18 01:{minute:02}:35,000 INFO    veil.placement.coordinator.coordinator: round {round:08x}: QuorumMissing"
+    logger = "veil.secrecy.placement.coordinator.coordinator"
+    return f"2026-12-18 01:{minute:02}:35,000 INFO    {logger}: round {round:08x}: QuorumMissing"
 
 
 def evaluated(round: int, minute: int) -> str:
-    return f"2026-12-18 01:{minute:02}:55,120 INFO    veil.placement.service: round {round:08x} evaluated in 2.35 s"
+    return f"2026-12-18 01:{minute:02}:55,120 INFO    veil.secrecy.placement.service: round {round:08x} evaluated in 2.35 s"
 
 
 def test_rounds_that_nobody_waited_for() -> None:

@@ -13,7 +13,7 @@ from tests.seeds import SEED
 from tests.storms.cluster import Cluster, machines
 from tests.storms.figures import LONG, SHORT, Figures
 from tests.storms.storm import Storms
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 MINUTES = float(os.environ.get("STORM_MINUTES", "0"))
 FIGURES = replace(LONG, lasts_s=60 * MINUTES) if MINUTES else SHORT

@@ -47,7 +47,7 @@ def _several(processes: int, how: str = "worksteal") -> tuple[str, ...]:
     return ("-n", str(processes), "--dist", how) if processes > 1 else ()
 
 
-_SECOND_HALF = tuple(f"tests/unit/{folder}" for folder in ("placement", "fhe", "ceremony", "bench", "mesh", "agent", "cli"))
+_SECOND_HALF = tuple(f"tests/unit/{folder}" for folder in ("secrecy", "bench", "cluster/mesh", "host/agent", "cli"))
 """These folders and `lint` together take as long as all other unit tests."""
 
 

@@ -62,7 +62,7 @@ def _surroundings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(nacl.bindings, "crypto_sign_open", _open_signed_once)
     if request.node.get_closest_marker("looptime") is not None:
         monkeypatch.setattr(asyncio, "to_thread", _at_once)
-    for name in ("veil.placement.pad_work", "veil.node.epochs.keeper"):
+    for name in ("veil.secrecy.placement.pad_work", "veil.node.epochs.keeper"):
         if (module := sys.modules.get(name)) is not None:
             monkeypatch.setattr(module, "give_back", lambda: None)
     monkeypatch.setattr(administration, "USUAL_ENV_FILE", Path("/nonexistent"))

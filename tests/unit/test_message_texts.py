@@ -11,45 +11,45 @@ from pathlib import Path
 import pytest
 
 from tests.syntax import parsed
-from veil.wire.released import sentences
+from veil.model.wire.released import sentences
 
 ROOT = Path(__file__).parents[2]
 
 READERS = {
-    "veil/wire/released/sentences.py": "what 0.8.0 has only as words",
-    "veil/wire/site_rules.py:refusals_in": "the sites' refusals, which 0.8.0 has only as words; this module writes them",
+    "veil/model/wire/released/sentences.py": "what 0.8.0 has only as words",
+    "veil/model/wire/site_rules.py:refusals_in": "the sites' refusals, which 0.8.0 has only as words; this module writes them",
     # Texts of other programs.
-    "veil/access/roles.py:_read": "msgspec",
-    "veil/agent/troubles.py:_disk_is_full": "the kernel, quoted by a runtime",
-    "veil/backups/restoring.py:_verify": "restic",
-    "veil/backups/session.py:ResticSession": "restic",
-    "veil/chain/endpoints/endpoint.py:translated": "a chain's endpoint",
-    "veil/chain/endpoints/refusals.py": "a chain's endpoint",
-    "veil/chain/reverts.py:from_refusal": "a chain's endpoint",
-    "veil/chain/transactions/judgement.py:classify_refusal": "a chain's endpoint",
-    "veil/chain/transactions/keystore.py:_decrypted": "eth-keyfile",
-    "veil/chain/transactions/remote_signer.py:_is_unknown": "a signing server",
+    "veil/secrecy/access/roles.py:_read": "msgspec",
+    "veil/host/agent/troubles.py:_disk_is_full": "the kernel, quoted by a runtime",
+    "veil/features/backups/restic/restoring.py:_verify": "restic",
+    "veil/features/backups/restic/session.py:ResticSession": "restic",
+    "veil/cluster/chain/endpoints/endpoint.py:translated": "a chain's endpoint",
+    "veil/cluster/chain/endpoints/refusals.py": "a chain's endpoint",
+    "veil/cluster/chain/reverts.py:from_refusal": "a chain's endpoint",
+    "veil/cluster/chain/transactions/judgement.py:classify_refusal": "a chain's endpoint",
+    "veil/cluster/chain/transactions/keystore.py:_decrypted": "eth-keyfile",
+    "veil/cluster/chain/transactions/remote_signer.py:_is_unknown": "a signing server",
     "veil/cli/diagnosis/cluster_checks.py": "Kubernetes",
     "veil/cli/instances/tar_copy.py:fetch": "tar",
     "veil/cli/usage_errors.py:_advice": "click",
-    "veil/gitops/fetch/ssh.py:explained": "ssh",
-    "veil/gitops/render/kustomize.py:KustomizeInput": "kustomize",
-    "veil/gitops/render/programs.py:RenderPrograms": "kustomize, helm and sops",
-    "veil/gitops/render/secrecy.py:without_secrets": "kustomize and helm, to mask what they quote",
-    "veil/manifest/parse.py:_explain": "PyYAML",
-    "veil/members_chain/mempool.py": "geth",
-    "veil/members_chain/registry.py": "geth",
-    "veil/pods/instances/status.py:_cause": "a kubelet",
-    "veil/pods/instances/views.py:pod_view": "a kubelet",
-    "veil/runtime/containerd/connection.py:translate": "containerd",
-    "veil/virtual_node/network/stand_ins.py:StandIns": "Kubernetes",
+    "veil/features/gitops/fetch/ssh.py:explained": "ssh",
+    "veil/features/gitops/render/kustomize.py:KustomizeInput": "kustomize",
+    "veil/features/gitops/render/programs.py:RenderPrograms": "kustomize, helm and sops",
+    "veil/features/gitops/render/secrecy.py:without_secrets": "kustomize and helm, to mask what they quote",
+    "veil/model/manifest/parse.py:_explain": "PyYAML",
+    "veil/cluster/members_chain/mempool.py": "geth",
+    "veil/cluster/members_chain/registry.py": "geth",
+    "veil/features/kubernetes_member/instances/status.py:_cause": "a kubelet",
+    "veil/features/kubernetes_member/instances/views.py:pod_view": "a kubelet",
+    "veil/host/runtime/containerd/connection.py:translate": "containerd",
+    "veil/features/virtual_node/network/stand_ins.py:StandIns": "Kubernetes",
     # These only look like messages.
     "veil/api/access/secret_files.py:check_whole": "the placeholder of a hidden value, in a user's manifest",
     "veil/api/kubernetes/protobuf.py:_unwrapped": "the name of a type",
-    "veil/manifest/fates/describing.py:unhonoured_below": "a field's description, so that `veil explain` does not repeat it",
-    "veil/manifest/fates/judging.py:fate_at": "the name of a protobuf message",
-    "veil/manifest/fates/messages.py:short": "the name of a protobuf message",
-    "veil/signatures/bundles.py:tagged_bundle": "the type of a signature of cosign",
+    "veil/model/manifest/fates/describing.py:unhonoured_below": "a field's description, so that `veil explain` has it once",
+    "veil/model/manifest/fates/judging.py:fate_at": "the name of a protobuf message",
+    "veil/model/manifest/fates/messages.py:short": "the name of a protobuf message",
+    "veil/host/signatures/bundles.py:tagged_bundle": "the type of a signature of cosign",
 }
 """Says whose texts each module or function may read."""
 

@@ -18,8 +18,8 @@ from veil import __version__
 from veil.cli.main import SECTIONS, run
 from veil.cli.nodes.concrete_wheel import fetching
 from veil.errors import ConfigInvalid
-from veil.fhe.evaluation import installed
-from veil.fhe.kernel import build, instruction_sets
+from veil.secrecy.fhe.evaluation import installed
+from veil.secrecy.fhe.kernel import build, instruction_sets
 
 ROOT = Path(__file__).parents[2]
 
@@ -41,12 +41,16 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
         here = [path.relative_to(ROOT / folder) for path in (ROOT / folder).rglob("*") if path.is_file()]
         assert len(here) >= 3
         assert {f"{inside}/{path}" for path in here} <= names
-    assert {"veil/fhe/evaluation/concrete.txt", "veil/fhe/kernel/roots.txt", "veil/fhe/kernel/lanes.h"} <= names
-    assert {"veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
+    assert {
+        "veil/secrecy/fhe/evaluation/concrete.txt",
+        "veil/secrecy/fhe/kernel/roots.txt",
+        "veil/secrecy/fhe/kernel/lanes.h",
+    } <= names
+    assert {"veil/controllers/workload.py", "veil/api/console/static/vendor/preact.js"} <= names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-containers.service" in names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-node.service" in names
     assert f"veil-{__version__}.data/data/share/veil/veil-container.apparmor" in names, "the unit loads it"
-    assert "veil/runtime/containerd/isolation/veil-container.apparmor" in names, "a node without the unit loads it"
+    assert "veil/host/runtime/containerd/isolation/veil-container.apparmor" in names, "a node without the unit loads it"
 
 
 def test_it_asks_for_nothing_that_only_a_committee_needs(wheel: ZipFile) -> None:
@@ -60,8 +64,9 @@ def test_it_asks_for_nothing_that_only_a_committee_needs(wheel: ZipFile) -> None
 def test_its_manifests_and_plans_are_found_from_anywhere(wheel: ZipFile, tmp_path: Path) -> None:
     wheel.extractall(tmp_path / "site")
     code = (
-        "from pathlib import Path; import veil; from veil.ceremony.keyplan import read_plan; from veil.cli.main import run\n"
-        "from veil.manifest.bundled import look_up_plan\n"
+        "from pathlib import Path; import veil\n"
+        "from veil.secrecy.ceremony.keyplan import read_plan; from veil.cli.main import run\n"
+        "from veil.model.manifest.bundled import look_up_plan\n"
         "print(Path(veil.__file__).parents[1].name, *(read_plan(look_up_plan(Path(one))).members for one in PLANS))\n"
         "print(run(['apply', '--dry-run=client', '-f', 'manifests/hello.yaml']))\n"
     ).replace("PLANS", "('small', 'manifests/keys/small.yaml', 'standard')")

@@ -5,8 +5,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from tests.integration.geth.chain import CHOSEN, Geth, running
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
 
 
 class Anvil(DevChain):

@@ -22,12 +22,6 @@ from typing import Any
 
 import numpy as np
 
-from veil.fhe import frames
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.encoding import default_encoding
-from veil.fhe.material import EpochMaterial
-from veil.identity import Identity
-
 HEAD_BYTES = 256
 """A vector says what it is in fewer bytes than this."""
 
@@ -37,12 +31,19 @@ skips them."""
 
 
 def module(*names: str) -> Any:
-    for name in names[:-1]:
+    """Imports the first of ``names`` that the release has. From 0.10.0 on they are inside a part."""
+    *others, last = (f"veil.{part}{name}" for part in ("secrecy.", "base.", "") for name in names)
+    for name in others:
         with contextlib.suppress(ModuleNotFoundError):
-            return importlib.import_module(f"veil.{name}")
-    return importlib.import_module(f"veil.{names[-1]}")
+            return importlib.import_module(name)
+    return importlib.import_module(last)
 
 
+frames = module("fhe.frames")
+CircuitSpec = module("fhe.circuits.spec").CircuitSpec
+default_encoding = module("fhe.encoding").default_encoding
+EpochMaterial = module("fhe.material").EpochMaterial
+Identity = module("identity").Identity
 files = module("node.epoch_files", "ceremony.epoch_files")
 publication = module("node.publication", "ceremony.publication")
 
@@ -55,8 +56,7 @@ async def deal(folder: Path, parameters: str, dealers: int, circuits: tuple[Circ
         joint = await deal_jointly(1, circuits=circuits, dealers=dealers, parameters=parameters)
         result = ceremony.CeremonyResult(joint.material, (b"1", b"2", b"3"))
     elif dealers == 0:
-        from veil.fhe.keys.ceremony_child import hold
-
+        hold = module("fhe.keys.ceremony_child").hold
         made, *_ = hold(module("fhe.keys.ceremony_plan").make_plan(1, 3, 2, circuits, parameters), default_encoding())
         material = dataclasses.replace(EpochMaterial.from_bytes(made), classes=(bytes(32),))
         result = ceremony.CeremonyResult(material, (b"1", b"2", b"3"))
@@ -98,8 +98,9 @@ async def evaluate(material: Any) -> None:
 
 def evaluate_thin(material: Any) -> None:
     """The results open to nothing, but still depend on every step of a circuit."""
-    from veil.fhe.evaluation import expansion, fourier_plan
-    from veil.fhe.evaluation.epoch_circuits import EpochCircuits
+    expansion = module("fhe.evaluation.expansion")
+    fourier_plan = module("fhe.evaluation.fourier_plan")
+    EpochCircuits = module("fhe.evaluation.epoch_circuits").EpochCircuits
 
     def thin(*arguments: Any) -> Any:
         rows = whole(*arguments)

@@ -46,9 +46,9 @@ EACH_EARLIER_REGISTRY = each_of(list(RELEASES)[: list(RELEASES).index("0.4.0")])
 _START_NODE = """
 import asyncio, sys
 from pathlib import Path
-from veil.dev.layout import Layout
-from veil.dev.up import start_node
-from veil.runtime.daemon import PrivateContainerd
+from veil.cli.dev_cluster.layout import Layout
+from veil.cli.dev_cluster.up import start_node
+from veil.host.runtime.daemon import PrivateContainerd
 layout, name = Layout(Path(sys.argv[1])), sys.argv[2]
 record = layout.load()
 if record.runtime == "containerd":

@@ -24,7 +24,7 @@ from tests.upgrade.chain_gate import ChainGate, chain_gate
 from tests.upgrade.released import ReleasedCluster, released_cluster
 from tests.upgrade.user import UP_TIMEOUT_S
 from tests.waiting import eventually
-from veil.types import Obj
+from veil.base.types import Obj
 
 pytestmark = [
     pytest.mark.e2e,

@@ -15,11 +15,11 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.upgrade.released import RELEASES, check_out
-from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.publication import material_digests
 from veil.errors import ConfigInvalid
-from veil.fhe.circuits.spec import CANDIDATES_MAX, CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of
-from veil.wire.nodes import NO_ARCHIVE
+from veil.model.wire.nodes import NO_ARCHIVE
+from veil.secrecy.ceremony.epoch_files import load_epoch
+from veil.secrecy.ceremony.publication import material_digests
+from veil.secrecy.fhe.circuits.spec import CANDIDATES_MAX, CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(1800)]
 

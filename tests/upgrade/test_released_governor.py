@@ -12,14 +12,14 @@ import pytest
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.integration.cli.registry_place import DELAY_S, Place
 from tests.upgrade.released import RELEASES
-from veil.chain import artifacts
-from veil.chain.devchain import DevChain
-from veil.chain.governance import deploy
-from veil.chain.transactions.sender import Sender
-from veil.chain.transactions.signer import LocalSigner
-from veil.channel.contract import channel_creation
-from veil.settings.loading import write_settings
-from veil.types import Address
+from veil.base.settings.loading import write_settings
+from veil.base.types import Address
+from veil.cluster.chain import artifacts
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.governance import deploy
+from veil.cluster.chain.transactions.sender import Sender
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.channel.contract import channel_creation
 
 pytestmark = pytest.mark.chain
 VOTING_S = 7 * 24 * 3600

@@ -20,20 +20,20 @@ from tests.e2e.cluster.dev_cluster import PATIENCE_S
 from tests.integration.geth.chain import Geth
 from tests.upgrade.chain import Anvil, chain_in
 from tests.upgrade.released import EACH_EARLIER_REGISTRY, check_out
-from veil.chain import artifacts
-from veil.chain.client import RegistryChain
-from veil.chain.contract import calldata
-from veil.chain.events.history import read_registry
-from veil.chain.events.pace import PollIntervals
-from veil.chain.governance.deploy import CODE, deploy_code, sending
-from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade, status
-from veil.chain.records import Right, StakeTerms, role_id
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity
+from veil.base.types import Address, Digest, Epoch, Generation, PeerId, Shard
+from veil.cluster.chain import artifacts
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.governance.deploy import CODE, deploy_code, sending
+from veil.cluster.chain.governance.upgrades import execute_upgrade, schedule_upgrade, status
+from veil.cluster.chain.records import Right, StakeTerms, role_id
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict
-from veil.identity import Identity
-from veil.types import Address, Digest, Epoch, Generation, PeerId, Shard
-from veil.wire.nodes import prove_possession
-from veil.wire.objects import KINDS, object_id
+from veil.model.wire.nodes import prove_possession
+from veil.model.wire.objects import KINDS, object_id
 
 pytestmark = pytest.mark.chain
 MANY = 20

@@ -26,7 +26,7 @@ from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
 from tests.waiting import eventually
 from veil import __version__
-from veil.wire.compatibility import OWN_CIRCUITS, release_of
+from veil.model.wire.compatibility import OWN_CIRCUITS, release_of
 
 pytestmark = [
     pytest.mark.e2e,

@@ -45,8 +45,8 @@ from tests.upgrade.user import (
 )
 from tests.waiting import eventually
 from veil import __version__
-from veil.wire import compatibility
-from veil.wire.compatibility import release_of, version_text
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import release_of, version_text
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 

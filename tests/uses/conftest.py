@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, new_cluster
 from tests.e2e.manual.sessions import Session
-from veil.dev.layout import ORGANISATIONS
+from veil.cli.dev_cluster.layout import ORGANISATIONS
 
 
 @pytest.fixture(scope="session")

@@ -18,7 +18,7 @@ from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.seeds import SEED
 from tests.storms.cluster import machines
-from veil.runtime.machine.mounts import unmount_below
+from veil.host.runtime.machine.mounts import unmount_below
 
 PAGE = "how-to/run-a-node-at-the-edge.md"
 ROOT = Path(__file__).parents[2]

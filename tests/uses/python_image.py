@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.programs.images import PYTHON_VARIABLES, layer_with, python_with
-from veil.runtime.images.busybox import write_image
+from veil.host.runtime.images.busybox import write_image
 
 
 def packages_of(name: str) -> Path:

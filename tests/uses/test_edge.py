@@ -14,8 +14,8 @@ import pytest
 
 from tests.uses.edge import PAGE, SYSTEMCTL, EdgeCluster, edge_cluster
 from tests.waiting import until
-from veil.runtime.machine.leftovers import cgroup_members
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.runtime.machine.leftovers import cgroup_members
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(2 * 3600)]
 

@@ -12,12 +12,12 @@ from tests.doubles.gpus import device, real_node, write_file
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.e2e.manual.sessions import File, Session, steps
 from tests.waiting import eventually
-from veil.agent.machine.cdi_files import parse
-from veil.agent.machine.gpu_inventory import find_gpus
-from veil.agent.machine.gpus import with_gpus
-from veil.runtime.containerd.spec import User, runtime_spec
-from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec
+from veil.host.agent.machine.cdi_files import parse
+from veil.host.agent.machine.gpu_inventory import find_gpus
+from veil.host.agent.machine.gpus import with_gpus
+from veil.host.runtime.containerd.spec import User, runtime_spec
+from veil.host.runtime.machine.userns import FIRST
+from veil.host.runtime.ports import ContainerSpec
 
 GUIDE = (ROOT / "docs/how-to/use-gpus.md").read_text()
 REFERENCE = ROOT / ".setup/cdi"

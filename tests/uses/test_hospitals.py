@@ -24,7 +24,7 @@ from tests.e2e.manual.sessions import Session
 from tests.uses.hospital_database import SERVER, hospital_database
 from tests.uses.python_image import packages_of, write_python_image
 from tests.waiting import eventually
-from veil.dev.layout import ORGANISATIONS
+from veil.cli.dev_cluster.layout import ORGANISATIONS
 
 pytestmark = pytest.mark.timeout(1800)
 

@@ -13,7 +13,7 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
 from tests.e2e.manual.sessions import Session
 from tests.uses.torch_image import ENVIRONMENT, write_torch_image
 from tests.waiting import eventually
-from veil.dev.layout import ORGANISATIONS
+from veil.cli.dev_cluster.layout import ORGANISATIONS
 
 pytestmark = pytest.mark.timeout(5400)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.programs.images import layer_with
-from veil.runtime.images.busybox import write_image
+from veil.host.runtime.images.busybox import write_image
 
 ENVIRONMENT = ROOT / ".setup" / "torch"
 PYTHON = ENVIRONMENT / "bin" / "python3.12"

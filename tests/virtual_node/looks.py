@@ -3,9 +3,9 @@
 import psutil
 
 from bench.virtual_node.clusters import ClusterPair
+from veil.base.types import Obj
 from veil.client.kinds import EVENTS, PODS, Resource
-from veil.types import Obj
-from veil.virtual_node.kinds import remote_name
+from veil.features.virtual_node.kinds import remote_name
 
 
 def with_main(pod: Obj, **fields: object) -> Obj:

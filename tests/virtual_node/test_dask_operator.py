@@ -11,8 +11,8 @@ from bench.virtual_node.machines import HOSTS
 from tests.kubernetes.stories.waiting import until
 from tests.programs.images import PROGRAMS
 from tests.virtual_node.programs import load_program
+from veil.base.types import Obj
 from veil.client.kinds import PODS
-from veil.types import Obj
 
 CHART = PROGRAMS / "dask-operator/dask_kubernetes/operator/deployment/helm/dask-kubernetes-operator"
 CONTROLLER = "dask_kubernetes.operator.controller"

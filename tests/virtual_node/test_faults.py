@@ -9,9 +9,9 @@ from bench.virtual_node.clusters import STAY, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import DEADLINE_S, throughout, until
 from tests.virtual_node.looks import processes_with
 from veil.client.kinds import WORKLOADS
+from veil.features.virtual_node.pods.reconciler import LOST_AFTER_S, RETRY_S
+from veil.features.virtual_node.pods.status import condition, holds
 from veil.node.instances.once import UNDOUBTED_MAX_S
-from veil.virtual_node.pods.reconciler import LOST_AFTER_S, RETRY_S
-from veil.virtual_node.pods.status import condition, holds
 
 OUTAGE_S = float(os.environ.get("OUTAGE_S", "600"))
 POLICIES = {"server": "Always", "task": "Never"}

@@ -9,7 +9,7 @@ from bench.kubernetes.image import CHECKOUT
 from bench.virtual_node.clusters import CHART, SYSTEM, ClusterPair
 from bench.virtual_node.machines import DNS, HOME
 from tests.storms.machine import VEIL
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 PAGE = CHECKOUT / "docs/how-to/add-veil-to-your-kubernetes.md"
 

@@ -8,8 +8,8 @@ from bench.virtual_node.clusters import ClusterPair, a_pod
 from bench.virtual_node.machines import HOSTS
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.programs import load_program
+from veil.base.types import Obj
 from veil.client.kinds import PODS
-from veil.types import Obj
 
 TOKEN = "a-token-of-this-test"
 PROXY_PORT, HUB_PORT = 8000, 8081

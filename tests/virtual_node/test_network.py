@@ -19,13 +19,13 @@ import pytest
 from bench.mesh.wires import Wire
 from bench.virtual_node.clusters import STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
+from veil.base.types import Obj
 from veil.client.kinds import CORE_SECRETS, CORE_SERVICES, PODS, WORKLOADS
-from veil.types import Obj
-from veil.virtual_node.kinds import remote_name
-from veil.virtual_node.network.api_proxy import ACCOUNT
-from veil.virtual_node.network.link import DUMMY_TOKEN, RULES, SERVER_NAME
-from veil.virtual_node.network.objects import stand_in_name
-from veil.virtual_node.network.policies import STAND_IN
+from veil.features.virtual_node.kinds import remote_name
+from veil.features.virtual_node.network.api_proxy import ACCOUNT
+from veil.features.virtual_node.network.link import DUMMY_TOKEN, RULES, SERVER_NAME
+from veil.features.virtual_node.network.objects import stand_in_name
+from veil.features.virtual_node.network.policies import STAND_IN
 
 WAIT_S = 60.0
 REFUSAL_S = 5.0

@@ -10,9 +10,9 @@ import pytest
 from bench.virtual_node.clusters import NODE, STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, remote_of, with_main
+from veil.base.types import Obj
 from veil.client.kinds import CORE_CLAIMS, PODS, WORKLOADS
 from veil.errors import NodeUnavailable
-from veil.types import Obj
 
 
 def core(kind: str, name: str, **parts: object) -> Obj:

@@ -12,12 +12,12 @@ import pytest
 from bench.virtual_node.clusters import NODE, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, with_main
+from veil.base.types import ALIAS, Obj
 from veil.client.kinds import CORE_NODES, WORKLOADS
 from veil.errors import NodeUnavailable
-from veil.types import ALIAS, Obj
-from veil.virtual_node.kinds import COMPONENT, remote_name
-from veil.virtual_node.kubelet.node import KUBELET_PORT
-from veil.virtual_node.pods.status import condition
+from veil.features.virtual_node.kinds import COMPONENT, remote_name
+from veil.features.virtual_node.kubelet.node import KUBELET_PORT
+from veil.features.virtual_node.pods.status import condition
 
 
 def chain_events(clusters: ClusterPair) -> bytes:

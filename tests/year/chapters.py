@@ -13,7 +13,7 @@ from tests.organisations.organisations import UPKEEP
 from tests.organisations.pages import blocks
 from tests.year.sites import Site
 from tests.year.year import Chapter, Year
-from veil.founding.invitation import parse_line
+from veil.node.founding.invitation import parse_line
 
 LONG_OUTAGE_S = 60 * float(os.environ.get("MINUTES") or 10)
 CEREMONY_S = 1200.0

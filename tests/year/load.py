@@ -12,7 +12,7 @@ from tests.e2e.cluster.aliases import name_on_chain
 from tests.year.sites import Site
 from veil.client.kinds import CORE_CONFIGMAPS
 from veil.errors import DeadlineExceeded, NotFound, Unanswered, VeilError
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 WRITE_S = 4.0
 RECENT = 5

@@ -11,14 +11,14 @@ from pathlib import Path
 from tests.organisations.founders import Founders, kill_services, service_processes
 from tests.organisations.operator import Operator
 from tests.organisations.reader import PATH
-from veil.chain.events.history import read_registry
+from veil.base.types import Obj, ObjectId
 from veil.cli.registry.administration import registry
 from veil.client.api import ApiClient
 from veil.client.kubeconfig import KubeConfig
-from veil.runtime.machine.leftovers import cgroup_members
-from veil.runtime.machine.mounts import unmount_below
-from veil.types import Obj, ObjectId
-from veil.wire.objects import KINDS
+from veil.cluster.chain.events.history import read_registry
+from veil.host.runtime.machine.leftovers import cgroup_members
+from veil.host.runtime.machine.mounts import unmount_below
+from veil.model.wire.objects import KINDS
 
 DISK_BYTES = 12 << 30
 

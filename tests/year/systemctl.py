@@ -7,8 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from veil.founding.services import DetachedServices
-from veil.runtime.machine.detached import read_record
+from veil.host.runtime.machine.detached import read_record
+from veil.node.founding.services import DetachedServices
 
 STOP_S = 60.0
 """The units' TimeoutStopSec."""

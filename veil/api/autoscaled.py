@@ -2,14 +2,14 @@
 
 from collections.abc import Iterable
 
-from veil.channel.remarks import remark
-from veil.kube_rules.selectors import dig
-from veil.manifest.autoscalers import KIND, scaling
-from veil.manifest.withheld import withheld_from
-from veil.store.objects import ObjectStore
-from veil.types import Obj
-from veil.wire import compatibility
-from veil.wire.compatibility import release_of
+from veil.base.types import Obj
+from veil.cluster.channel.remarks import remark
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.autoscalers import KIND, scaling
+from veil.model.manifest.withheld import withheld_from
+from veil.model.store.objects import ObjectStore
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import release_of
 
 
 def with_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:

@@ -3,13 +3,13 @@
 from typing import Protocol
 
 from veil.api.ports import ObjectWriter
+from veil.base.types import Obj
 from veil.errors import Conflict
-from veil.manifest.backups import backup_rules
-from veil.manifest.steering import restoring_of
-from veil.objects.canonical import Admitted
-from veil.store.backups.records import RECORD, as_record, rules_name, rules_to_record
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.model.manifest.backups import backup_rules
+from veil.model.manifest.steering import restoring_of
+from veil.model.store.backups.records import RECORD, as_record, rules_name, rules_to_record
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects.canonical import Admitted
 
 
 class BackupSource(Protocol):

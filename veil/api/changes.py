@@ -8,16 +8,16 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 from uuid import UUID
 
+from veil.base.types import Obj
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.kube_rules.quantity import parse_bytes
-from veil.manifest.claims import address_of
-from veil.manifest.kubernetes.once import is_once
-from veil.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
-from veil.manifest.steering import has_data, keeps_claims
-from veil.manifest.validation.rules import Broken
-from veil.manifest.values.located import Path, path_text
-from veil.manifest.withheld import withheld_from
-from veil.types import Obj
+from veil.model.kube_rules.quantity import parse_bytes
+from veil.model.manifest.claims import address_of
+from veil.model.manifest.kubernetes.once import is_once
+from veil.model.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
+from veil.model.manifest.steering import has_data, keeps_claims
+from veil.model.manifest.validation.rules import Broken
+from veil.model.manifest.values.located import Path, path_text
+from veil.model.manifest.withheld import withheld_from
 
 ChangeRule = Callable[[Obj, Obj], Iterator[Broken]]
 """Yields what is wrong with giving the stored object (first) a valid spec (second)."""

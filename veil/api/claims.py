@@ -9,18 +9,18 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from veil.api.ports import ObjectWriter
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.manifest import backups
-from veil.manifest.claims import own_address, own_volumes
-from veil.manifest.kubernetes.statefulsets import claim_metadata
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.steering import goes_by_claims
-from veil.objects.canonical import Admitted
-from veil.objects.claims.of_replicas import new_claim
-from veil.objects.metadata.notes import notes_of
-from veil.objects.overtaking import retry_if_overtaken
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.model.manifest import backups
+from veil.model.manifest.claims import own_address, own_volumes
+from veil.model.manifest.kubernetes.statefulsets import claim_metadata
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.steering import goes_by_claims
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.claims.of_replicas import new_claim
+from veil.secrecy.objects.metadata.notes import notes_of
+from veil.secrecy.objects.overtaking import retry_if_overtaken
 
 Slot = tuple[str, int]
 """A volume and a replica."""

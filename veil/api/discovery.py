@@ -24,8 +24,8 @@ from veil.api.kinds import (
     Kind,
 )
 from veil.api.targets import AUDITS, EVICTION, SESSION_SUBRESOURCES
-from veil.kube_rules import ephemeral
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules import ephemeral
 
 KUBERNETES_MINOR = "32"
 """The Kubernetes version whose conventions are served."""

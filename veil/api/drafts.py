@@ -5,10 +5,10 @@ from typing import Any, Literal, Protocol
 import msgspec
 from msgspec.structs import asdict
 
+from veil.base.types import Address, Obj
 from veil.client.kinds import CLUSTERPOLICIES
 from veil.errors import InvalidInput
-from veil.objects.agreed import POLICY_NAME
-from veil.types import Address, Obj
+from veil.secrecy.objects.agreed import POLICY_NAME
 
 FORM = 'send {"images": {"allow": ["sha256:…"]}} or {"settings": {"minCandidates": 4}}'
 PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="draft")
@@ -23,7 +23,10 @@ class ImageChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Says which fields of :class:`veil.wire.policy.ClusterPolicy` change. In JSON they have the names of the API's object."""
+    """Says which fields of :class:`veil.model.wire.policy.ClusterPolicy` change.
+
+    In JSON they have the names of the API's object.
+    """
 
     profile: Literal["default", "precise"] | None = None
     finality: Literal["latest", "safe", "finalized"] | None = None

@@ -1,4 +1,4 @@
-"""Adds to :mod:`server-side apply <veil.kube_rules.ownership>` what Veil's own field managers do differently.
+"""Adds to :mod:`server-side apply <veil.model.kube_rules.ownership>` what Veil's own field managers do differently.
 
 `veil apply` undoes changes by hand, as `kubectl apply` does without --server-side, and overrules a sync until the next one.
 """
@@ -7,13 +7,13 @@ import msgspec
 
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.status import Rejected
+from veil.base.types import Obj
 from veil.errors import ManifestInvalid
-from veil.gitops.owned_fields import SYNC, without_dropped
-from veil.kube_rules import ownership
-from veil.kube_rules.field_paths import Path, fields_of, value_at
-from veil.manifest.validation.validate import validate
-from veil.manifest.values.located import Located
-from veil.types import Obj
+from veil.features.gitops.owned_fields import SYNC, without_dropped
+from veil.model.kube_rules import ownership
+from veil.model.kube_rules.field_paths import Path, fields_of, value_at
+from veil.model.manifest.validation.validate import validate
+from veil.model.manifest.values.located import Located
 
 MANAGERS_MAX = 64
 

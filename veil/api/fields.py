@@ -9,10 +9,10 @@ from typing import Any
 from veil.api.kinds import Kind
 from veil.client import kinds as names
 from veil.errors import InvalidInput
-from veil.kube_rules.selectors import fields_of
-from veil.manifest.kubernetes.forms import form_of
-from veil.manifest.schemas import KINDS, schema
-from veil.manifest.validation.explain import near
+from veil.model.kube_rules.selectors import fields_of
+from veil.model.manifest.kubernetes.forms import form_of
+from veil.model.manifest.schemas import KINDS, schema
+from veil.model.manifest.validation.explain import near
 
 _METADATA = ("metadata.name", "metadata.namespace")
 _FIELDS_OF_VIEWS: Mapping[names.Resource, tuple[str, ...]] = {

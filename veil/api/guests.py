@@ -9,9 +9,9 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from veil.api.kinds import Column, Kind
+from veil.base.types import LABEL_BORROWER, Obj
 from veil.errors import Forbidden
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import LABEL_BORROWER, Obj
+from veil.model.store.objects import ObjectStore, WatchEvent
 
 GUEST = "GuestInstance"
 """An object of this kind is stored like an Instance, and has the names and images of its containers under ``pod``."""
@@ -56,7 +56,7 @@ class WithGuests:
             )
 
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
-        """Does what :meth:`veil.store.objects.ObjectStore.watch` does."""
+        """Does what :meth:`veil.model.store.objects.ObjectStore.watch` does."""
         if kind != _INSTANCE or not self.sees_guests:
             return self.store.watch(kind, since_rv, *also)
         return (self._joined_event(event) async for event in self.store.watch(kind, since_rv, GUEST, *also))

@@ -1,15 +1,15 @@
 """This table says what the API serves of each kind: its columns, and who may write it.
 
-Kinds held by the chain are written to the chain (:mod:`veil.objects.writer`); Instances are written by this node's controllers
-only; Nodes and Placements are projections, of which the controllers may write status, annotations and finalizers. Pods are a
-view.
+Kinds held by the chain are written to the chain (:mod:`veil.secrecy.objects.writer`); Instances are written by this node's
+controllers only; Nodes and Placements are projections, of which the controllers may write status, annotations and finalizers.
+Pods are a view.
 """
 
 from dataclasses import dataclass, replace
 
 from veil.client import kinds as names
 from veil.client.kinds import Resource
-from veil.manifest.validation.validate import NEEDLESS, refusal_of
+from veil.model.manifest.validation.validate import NEEDLESS, refusal_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class Kind:
     stored: str
     columns: tuple[Column, ...] = ()
     anchored: bool = False
-    """True if the chain holds it: users' writes go through :mod:`veil.objects.writer`."""
+    """True if the chain holds it: users' writes go through :mod:`veil.secrecy.objects.writer`."""
     controllers_create: bool = False
     """True if only this node's controllers create, delete and write it."""
     view: bool = False

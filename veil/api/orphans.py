@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 
-from veil.channel.remarks import remark
+from veil.base.types import Obj
+from veil.cluster.channel.remarks import remark
 from veil.errors import Forbidden, InvalidInput
-from veil.gitops.finalizer import is_held
-from veil.manifest.withheld import withheld_from
-from veil.types import Obj
+from veil.features.gitops.finalizer import is_held
+from veil.model.manifest.withheld import withheld_from
 
 _POLICIES = ("Orphan", "Background", "Foreground")
 

@@ -2,7 +2,7 @@
 
 from typing import Protocol
 
-from veil.types import Obj
+from veil.base.types import Obj
 
 
 class OverviewSource(Protocol):

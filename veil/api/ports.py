@@ -4,19 +4,19 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from veil.access.rules import ApiAction
-from veil.access.users import ApiUser
-from veil.lending.changes import TermsChange
-from veil.objects.canonical import Admitted
-from veil.objects.metadata.notes import ObjectNotes
-from veil.runtime.ports import ExecSession
-from veil.services.relay import Stream
-from veil.types import LogOptions, Obj
-from veil.wire.compatibility import ReleaseFeature
+from veil.base.types import LogOptions, Obj
+from veil.host.lending.changes import TermsChange
+from veil.host.runtime.ports import ExecSession
+from veil.host.services.relay import Stream
+from veil.model.wire.compatibility import ReleaseFeature
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.access.users import ApiUser
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.metadata.notes import ObjectNotes
 
 
 class ObjectWriter(Protocol):
-    """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
+    """Writes objects whose truth is on the chain. Implemented by :class:`veil.secrecy.objects.writer.ChainWriter`."""
 
     def seals_by_default(self) -> bool:
         """True if the cluster's policy makes new Workloads confidential."""
@@ -39,7 +39,7 @@ class ObjectWriter(Protocol):
         ...
 
     async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
-        """Returns what :meth:`apply` would let others read (:mod:`veil.objects.public_view`); None if the chain gets nothing.
+        """Returns what :meth:`apply` would let others read (:mod:`.objects.public_view`); None if the chain gets nothing.
 
         It sends nothing. A namespace that does not exist counts as one with ``assumed_names``.
         """
@@ -144,7 +144,7 @@ class LogSource(Protocol):
 
 
 class UplinkSource(Protocol):
-    """Attaches to uplinks (:mod:`veil.uplink`)."""
+    """Attaches to uplinks (:mod:`veil.host.uplink`)."""
 
     async def attach(self, instance: Obj) -> Stream:
         """Returns the stream of the Instance's uplink, which replaces any other. Raises Forbidden, NotFound, Unavailable."""
@@ -203,7 +203,7 @@ class Auditor(Protocol):
 class Previewer(Protocol):
     """Works out what the newest commit of a GitSource would change.
 
-    Implemented by :class:`veil.node.gitops.previews.Previews`.
+    Implemented by :class:`veil.features.gitops.node.previews.Previews`.
     """
 
     async def preview(self, namespace: str, name: str) -> Obj:

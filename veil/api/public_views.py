@@ -4,14 +4,14 @@ import uuid
 from collections.abc import Iterator
 
 from veil.api.ports import ObjectWriter
-from veil.manifest.claims import own_address, own_volumes
-from veil.manifest.kubernetes import cronjobs
-from veil.manifest.schemas import API_VERSION
-from veil.objects.canonical import Admitted
-from veil.objects.claims.of_replicas import new_claim
-from veil.rollout.runs import next_run_name, run_name
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.claims import own_address, own_volumes
+from veil.model.manifest.kubernetes import cronjobs
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.rollout.runs import next_run_name, run_name
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.claims.of_replicas import new_claim
 
 
 async def public_view(

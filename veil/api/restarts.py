@@ -1,7 +1,7 @@
 """Restarts an Instance at a user's request: by `veil restart`, or because a pod was deleted.
 
 A user who deletes a pod expects a new one in its place. In Veil the replica keeps its name and its node. The API shows its pod as
-being deleted until nothing of it runs, and then gives it a new identity (:mod:`veil.rollout.pod_identity`).
+being deleted until nothing of it runs, and then gives it a new identity (:mod:`veil.model.rollout.pod_identity`).
 """
 
 import logging
@@ -10,15 +10,15 @@ from datetime import UTC, datetime
 
 from veil.api.kubernetes.pods import has_ended
 from veil.api.ports import ExecSource
-from veil.concurrency.task_set import TaskSet
+from veil.base.concurrency.task_set import TaskSet
+from veil.base.types import Clock, Obj, metadata_of, rfc3339
 from veil.errors import Conflict, VeilError
-from veil.manifest.ending import is_to_end
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.rollout.instance import observed_of
-from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended, is_of_once
-from veil.runtime.ports import ExecSession
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, metadata_of, rfc3339
+from veil.host.runtime.ports import ExecSession
+from veil.model.manifest.ending import is_to_end
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.rollout.instance import observed_of
+from veil.model.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended, is_of_once
+from veil.model.store.objects import ObjectStore
 
 log = logging.getLogger(__name__)
 

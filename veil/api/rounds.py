@@ -2,8 +2,8 @@
 
 from typing import Protocol
 
+from veil.base.types import Obj
 from veil.client.kinds import WORKLOADS
-from veil.types import Obj
 
 PATH = f"{WORKLOADS.prefix}/namespaces/{{namespace}}/{WORKLOADS.plural}/{{name}}/rounds"
 

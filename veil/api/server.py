@@ -16,7 +16,6 @@ from pathlib import Path
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from veil.access.log import AccessLog
 from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
@@ -31,9 +30,10 @@ from veil.api.restarts import PodRestarts
 from veil.api.routes.backend import Backend
 from veil.api.sources import ApiSources
 from veil.api.verbs import Verbs
+from veil.base.types import Address, Obj, Secret
+from veil.cluster.inbound.web_port import KEPT_S, WebPort
 from veil.errors import ConfigInvalid
-from veil.inbound.web_port import KEPT_S, WebPort
-from veil.types import Address, Obj, Secret
+from veil.secrecy.access.log import AccessLog
 
 SHUTDOWN_TIMEOUT_S = 2.0
 """How long answers under way may take when the server closes; watches and logs end at once."""

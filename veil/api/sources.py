@@ -3,9 +3,6 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from veil.access.authorizer import Authorizer
-from veil.access.role_book import RoleBook
-from veil.access.users import Authenticator
 from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
 from veil.api.fits.ports import TrialTerms
@@ -13,10 +10,13 @@ from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource, UsageSource
 from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, Previewer, UplinkSource
 from veil.api.rounds import RoundSource
+from veil.api.signin.sign_ins import SignIns
 from veil.api.timelock_queue import ScheduleSource
-from veil.signin.sign_ins import SignIns
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Random, SystemClock, SystemRandom
+from veil.base.types import Clock, Random, SystemClock, SystemRandom
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.access.authorizer import Authorizer
+from veil.secrecy.access.role_book import RoleBook
+from veil.secrecy.access.users import Authenticator
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from veil import errors
-from veil.access.users import Unauthenticated
+from veil.base.types import Obj
 from veil.client.answers import HINT, MISSING
 from veil.errors import ManifestInvalid, VeilError
-from veil.store.objects import Gone
-from veil.types import Obj
+from veil.model.store.objects import Gone
+from veil.secrecy.access.users import Unauthenticated
 
 
 class Rejected(VeilError):

@@ -7,10 +7,10 @@ from urllib.parse import unquote
 
 from veil.api.kinds import Kind, find_kind
 from veil.api.status import Rejected
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.kube_rules import ephemeral
-from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
-from veil.types import Obj
+from veil.model.kube_rules import ephemeral
+from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS
 
 Validation = Literal["Strict", "Warn", "Ignore"]
 

@@ -2,9 +2,9 @@
 
 from typing import Protocol
 
+from veil.base.types import Obj
 from veil.client.kinds import CLUSTERPOLICIES
-from veil.objects.agreed import POLICY_NAME
-from veil.types import Obj
+from veil.secrecy.objects.agreed import POLICY_NAME
 
 PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="scheduled")
 

@@ -1,8 +1,8 @@
 """A write to a chain-held object must pass these checks before anything of it leaves this node.
 
-The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to have
-them ignored, or dropped with a warning. A field of Kubernetes is never unknown: :mod:`veil.manifest.fates.fields` says how each
-is treated.
+The kinds' schemas decide (:mod:`veil.model.manifest.validation.validate`). Unknown fields are errors, unless the client asked to
+have them ignored, or dropped with a warning. A field of Kubernetes is never unknown: :mod:`veil.model.manifest.fates.fields` says
+how each is treated.
 """
 
 from collections.abc import Callable
@@ -10,30 +10,30 @@ from typing import Any
 
 from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
+from veil.base.types import Obj
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.manifest.fates.fields import Treatment
-from veil.manifest.kubernetes.bare_pods import with_stored_metadata
-from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, ignored_fields
-from veil.manifest.kubernetes.init_resources import in_annotation
-from veil.manifest.kubernetes.once import is_once, once_field
-from veil.manifest.kubernetes.pod_placement import reads_back_as
-from veil.manifest.kubernetes.pods import POD_RULES
-from veil.manifest.kubernetes.same_resources import with_stored_resources
-from veil.manifest.kubernetes.task_pools import is_pool
-from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
-from veil.manifest.network import ingresses
-from veil.manifest.placement import rules_in
-from veil.manifest.records import record_of
-from veil.manifest.schemas import Schema, has_field, schema
-from veil.manifest.validation.crowding import crowdings, unspread
-from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
-from veil.manifest.validation.rules import remarks
-from veil.manifest.validation.validate import validate
-from veil.manifest.values.container_resources import is_reserved_only
-from veil.manifest.values.located import Located, Path, as_is, path_text
-from veil.manifest.withheld import withheld_from
-from veil.objects.canonical import Admitted
-from veil.types import Obj
+from veil.model.manifest.fates.fields import Treatment
+from veil.model.manifest.kubernetes.bare_pods import with_stored_metadata
+from veil.model.manifest.kubernetes.forms import KubernetesForm, fate_of, ignored_fields
+from veil.model.manifest.kubernetes.init_resources import in_annotation
+from veil.model.manifest.kubernetes.once import is_once, once_field
+from veil.model.manifest.kubernetes.pod_placement import reads_back_as
+from veil.model.manifest.kubernetes.pods import POD_RULES
+from veil.model.manifest.kubernetes.same_resources import with_stored_resources
+from veil.model.manifest.kubernetes.task_pools import is_pool
+from veil.model.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
+from veil.model.manifest.network import ingresses
+from veil.model.manifest.placement import rules_in
+from veil.model.manifest.records import record_of
+from veil.model.manifest.schemas import Schema, has_field, schema
+from veil.model.manifest.validation.crowding import crowdings, unspread
+from veil.model.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
+from veil.model.manifest.validation.rules import remarks
+from veil.model.manifest.validation.validate import validate
+from veil.model.manifest.values.container_resources import is_reserved_only
+from veil.model.manifest.values.located import Located, Path, as_is, path_text
+from veil.model.manifest.withheld import withheld_from
+from veil.secrecy.objects.canonical import Admitted
 
 _STAND_INS: dict[str, Obj] = {"Ingress": {"defaultBackend": {"service": {"name": "any", "port": {"number": 80}}}}}
 """These valid specs replace those that this node cannot read, for kinds whose annotations have rules of their own."""
@@ -142,7 +142,7 @@ def without_unwritable_preferences(
 ) -> tuple[Obj, Admitted, tuple[str, ...]]:
     """Returns ``new`` without the placement preferences that the cluster cannot write, and a warning for each.
 
-    The spec of ``new`` is the admitted one. :mod:`veil.manifest.kubernetes.wishes` says which fields are such preferences.
+    The spec of ``new`` is the admitted one. :mod:`veil.model.manifest.kubernetes.wishes` says which fields are such preferences.
     """
     rest, paths = without_wishes(new)
     try:

@@ -11,7 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from veil.access.roles import RoleKey
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
 from veil.api.access.actions import action_on
@@ -45,38 +44,39 @@ from veil.api.validation import (
     with_annotated_fields,
     without_unwritable_preferences,
 )
-from veil.channel.remarks import remark
+from veil.base.types import Clock, Obj, Random, public_name, rfc3339
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
+from veil.cluster.channel.remarks import remark
 from veil.errors import AlreadyExists, Conflict, FieldError, Forbidden, InvalidInput, ManifestInvalid, NotFound
-from veil.gitops.editors import is_marked
-from veil.gitops.finalizer import terminating, with_finalizer
-from veil.kube_rules import patches
-from veil.kube_rules.selectors import Match, dig, lasting, selector
-from veil.kube_rules.strategic import strategic as strategic_merge
-from veil.manifest import earlier_releases
-from veil.manifest.claims import terminating as claim_terminating
-from veil.manifest.git_sources import unmasked
-from veil.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
-from veil.manifest.kubernetes.disruption_budgets import is_unshared
-from veil.manifest.kubernetes.once import is_once
-from veil.manifest.kubernetes.pod_rules import check_pod_rules, with_pod_rules
-from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
-from veil.manifest.network.node_ports import with_node_ports
-from veil.manifest.records import record_of
-from veil.manifest.schemas import API_VERSION
-from veil.manifest.validation import secret_reach
-from veil.manifest.values.confidential import as_undecided, is_undecided, public_warnings, with_confidential
-from veil.manifest.values.located import Path, as_is
-from veil.objects.assemble import with_own_annotations
-from veil.objects.canonical import Admitted
-from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, client_finalizers, finalizers_of, is_waiting
-from veil.objects.metadata.notes import ObjectNotes, with_pod_notes
-from veil.objects.overtaking import retry_if_overtaken
-from veil.store.names import find_public
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, Random, public_name, rfc3339
-from veil.wire.compatibility import POD_RULES
+from veil.features.gitops.editors import is_marked
+from veil.features.gitops.finalizer import terminating, with_finalizer
+from veil.model.kube_rules import patches
+from veil.model.kube_rules.selectors import Match, dig, lasting, selector
+from veil.model.kube_rules.strategic import strategic as strategic_merge
+from veil.model.manifest import earlier_releases
+from veil.model.manifest.claims import terminating as claim_terminating
+from veil.model.manifest.git_sources import unmasked
+from veil.model.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
+from veil.model.manifest.kubernetes.disruption_budgets import is_unshared
+from veil.model.manifest.kubernetes.once import is_once
+from veil.model.manifest.kubernetes.pod_rules import check_pod_rules, with_pod_rules
+from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
+from veil.model.manifest.network.node_ports import with_node_ports
+from veil.model.manifest.records import record_of
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.manifest.validation import secret_reach
+from veil.model.manifest.values.confidential import as_undecided, is_undecided, public_warnings, with_confidential
+from veil.model.manifest.values.located import Path, as_is
+from veil.model.store.names import find_public
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.compatibility import POD_RULES
+from veil.secrecy.access.roles import RoleKey
+from veil.secrecy.objects.assemble import with_own_annotations
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.metadata.finalizers import FOREGROUND, ORPHAN, client_finalizers, finalizers_of, is_waiting
+from veil.secrecy.objects.metadata.notes import ObjectNotes, with_pod_notes
+from veil.secrecy.objects.overtaking import retry_if_overtaken
 
 STRATEGIC = "application/strategic-merge-patch+json"
 GENERATED_NAME_TRIES = 8

@@ -22,12 +22,12 @@ from veil.api.kubernetes.held_pods import HeldPods, with_last_status
 from veil.api.status import status_of
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.types import Obj
 from veil.errors import InvalidInput, VeilError
-from veil.kube_rules.selectors import Match
-from veil.rollout.instance import PLAN_HEADER, can_change_plan
-from veil.store.objects import Gone, WatchEvent
-from veil.types import Obj
+from veil.model.kube_rules.selectors import Match
+from veil.model.rollout.instance import PLAN_HEADER, can_change_plan
+from veil.model.store.objects import Gone, WatchEvent
 
 BOOKMARK_PERIOD_S = 30.0
 WATCH_DEFAULT_S = 1800.0

@@ -1,1 +1,5 @@
-"""Implements the command `veil`. ``SECTIONS`` in :mod:`veil.cli.main` lists its commands."""
+"""Implements the command `veil`, and what it does to a machine.
+
+``SECTIONS`` in :mod:`veil.cli.main` lists the commands. ``installer`` installs and updates the package, ``node_backup`` and
+``node_reset`` save and remove a node, and ``dev_cluster`` runs a whole cluster on one machine.
+"""

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.client.command_line.connection import NodeConnection
 from veil.errors import VeilError
 
 if TYPE_CHECKING:

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.types import Digest, Epoch
 from veil.cli.registry.administration import directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.registration import fetched_epoch
 from veil.errors import Conflict, NotFound
-from veil.types import Digest, Epoch
 
 if TYPE_CHECKING:
-    from veil.store.projection import Projection
-    from veil.wire.nodes import KeyEpoch
+    from veil.model.store.projection import Projection
+    from veil.model.wire.nodes import KeyEpoch
 
 FETCH_PATIENCE_S = 15
 """How long a command waits for its node to fetch an epoch that was just published."""
@@ -80,7 +80,7 @@ def consent_as_dealer(epoch: "KeyEpoch", projection: "Projection", directory: Pa
 
     If that consent needs --allow-one-organisation, it prints a warning instead.
     """
-    from veil.wire.codec import digest
+    from veil.model.wire.codec import digest
 
     try:
         _check_not_lowered(epoch, projection, directory)
@@ -105,8 +105,8 @@ def check_accepted(epoch: "KeyEpoch", directory: Path) -> None:
 
 async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: bool) -> dict[str, Any]:
     from veil.cli.registry.epoch_fields import epoch_fields
+    from veil.model.wire.dealers import check_dealers
     from veil.node.epochs.consent_files import ConsentFiles
-    from veil.wire.dealers import check_dealers
 
     if not (directory / "peer.key").is_file():
         raise NotFound(f"{directory} is not a node's directory", hint="name the directory that the node runs with in --dir")
@@ -139,7 +139,7 @@ async def _fetched(directory: Path, digest: Digest) -> "KeyEpoch":
 
 def to_decrypt(epoch: "KeyEpoch", projection: "Projection") -> int:
     """Returns the fewest of the registry's organisations that can decrypt together."""
-    from veil.placement.promises import organisation_in, organisations_to_decrypt
+    from veil.secrecy.placement.promises import organisation_in, organisations_to_decrypt
 
     return organisations_to_decrypt(epoch, partial(organisation_in, projection))
 
@@ -162,8 +162,8 @@ def _check_not_lowered(epoch: "KeyEpoch", projection: "Projection", directory: P
 
 def _record(epoch: Epoch, digest: Digest, directory: Path, *, alone: bool) -> None:
     """Records the operator's consent. It keeps what `veil key accept` has recorded for the same digest."""
+    from veil.model.wire.peers.consents import OperatorConsent
     from veil.node.epochs.consent_files import ConsentFiles
-    from veil.wire.peers.consents import OperatorConsent
 
     files = ConsentFiles(directory)
     if files.consents().get(epoch) != OperatorConsent(digest=digest, alone=True):

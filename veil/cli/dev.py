@@ -7,7 +7,7 @@ from typing import Literal
 
 import click
 
-from veil.dev.layout import DEFAULT_DIR, ORGANISATIONS, Layout
+from veil.cli.dev_cluster.layout import DEFAULT_DIR, ORGANISATIONS, Layout
 
 NODES_MAX = 360
 """With more nodes, the ports of their sites would overlap."""
@@ -69,13 +69,13 @@ def up(
 
     If ~/.veil/config is missing or belongs to a stopped development cluster, it points to the new cluster afterwards.
     """
-    from veil.dev.down import down as take_down
-    from veil.dev.founded import up_founded
-    from veil.dev.keys import plan_for
-    from veil.dev.needed import check_machine, check_memory
-    from veil.dev.settings import DevPlan
-    from veil.dev.steps import Steps
-    from veil.dev.up import up as bring_up
+    from veil.cli.dev_cluster.down import down as take_down
+    from veil.cli.dev_cluster.founded import up_founded
+    from veil.cli.dev_cluster.keys import plan_for
+    from veil.cli.dev_cluster.needed import check_machine, check_memory
+    from veil.cli.dev_cluster.settings import DevPlan
+    from veil.cli.dev_cluster.steps import Steps
+    from veil.cli.dev_cluster.up import up as bring_up
 
     if chain == "members" and not founded:
         raise click.UsageError("--chain members needs --founded.")
@@ -97,8 +97,8 @@ def up(
 @_directory
 def down(directory: Path) -> None:
     """Remove the cluster: its containers, mounts, processes and files."""
-    from veil.dev.down import down as take_down
-    from veil.dev.steps import Steps
+    from veil.cli.dev_cluster.down import down as take_down
+    from veil.cli.dev_cluster.steps import Steps
 
     take_down(Layout(directory.expanduser().resolve()), Steps())
 
@@ -111,9 +111,9 @@ def stop(node: str, directory: Path) -> None:
 
     With NODE, switch off only that machine: its node, its containers and its validator. The kubeconfig leads to the first node.
     """
-    from veil.dev.steps import Steps
-    from veil.dev.stop import stop as stop_cluster
-    from veil.dev.stop import stop_node
+    from veil.cli.dev_cluster.steps import Steps
+    from veil.cli.dev_cluster.stop import stop as stop_cluster
+    from veil.cli.dev_cluster.stop import stop_node
 
     layout = Layout(directory.expanduser().resolve())
     asyncio.run(stop_node(layout, Steps(), node) if node else stop_cluster(layout, Steps()))
@@ -138,9 +138,9 @@ def start(node: str, output: str, directory: Path) -> None:
     A stop forgets exit codes: a finished replica runs once more under restartPolicy: OnFailure, and shows ContainerLost under
     Never. A crash or a power cut can cost the chain its last six seconds.
     """
-    from veil.dev.start import start as start_cluster
-    from veil.dev.status import status_of
-    from veil.dev.steps import Steps
+    from veil.cli.dev_cluster.start import start as start_cluster
+    from veil.cli.dev_cluster.status import status_of
+    from veil.cli.dev_cluster.steps import Steps
 
     layout = Layout(directory.expanduser().resolve())
     asyncio.run(start_cluster(layout, Steps(), node))
@@ -153,7 +153,7 @@ def start(node: str, output: str, directory: Path) -> None:
 @_directory
 def status(output: str, directory: Path) -> None:
     """Show which parts run, with their process IDs, sockets and addresses."""
-    from veil.dev.status import show, status_of
+    from veil.cli.dev_cluster.status import show, status_of
 
     state = status_of(Layout(directory.expanduser().resolve()))
     if output == "json":
@@ -168,7 +168,7 @@ def status(output: str, directory: Path) -> None:
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
     """Show a workload's placements on the chain, what was sent, and what each party saw."""
-    from veil.dev.report import report as make_report
+    from veil.cli.dev_cluster.report import report as make_report
 
     layout = Layout(directory.expanduser().resolve())
     if layout.is_founded and click.get_current_context().get_parameter_source("namespace") is click.core.ParameterSource.DEFAULT:

@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option, parse_duration
-from veil.cli.groups import CommandGroup
 from veil.cli.objects.diff import DIFFERENT, Comparing, show
-from veil.cli.output import columns, dump, progress, without_notes
-from veil.manifest.values.conditions import find_condition
+from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns, dump, progress, without_notes
+from veil.model.manifest.values.conditions import find_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -31,7 +31,7 @@ def install() -> None:
 
     Run it on each home node, also after an update of Veil. Veil prefers these to those in the PATH, and needs no restart.
     """
-    from veil.gitops.render.install import PINNED, install_pinned, pinned_path
+    from veil.features.gitops.render.install import PINNED, install_pinned, pinned_path
 
     for name, pinned in PINNED.items():
         if not pinned_path(name).exists():
@@ -72,9 +72,9 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
 
     The exit code is 0 without a difference, 1 with one, and 2 or more after an error.
     """
-    from veil.cli.hints import in_namespace
     from veil.cli.objects.differences import difference
     from veil.client import requests
+    from veil.client.command_line.hints import in_namespace
     from veil.client.kinds import GITSOURCES
 
     with connection.client() as client, progress(f"reading the repository of {name}"):
@@ -160,7 +160,7 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
 def _applying_source(client: "BlockingClient", source: dict[str, Any], namespace: str) -> str:
     """Returns the name of the GitSource that applies this one; empty when it was applied by hand."""
     from veil.client.kinds import GITSOURCES
-    from veil.gitops.owner import OWNER, owner_of
+    from veil.features.gitops.owner import OWNER, owner_of
 
     if OWNER not in (source["metadata"].get("labels") or {}):
         return ""

@@ -3,8 +3,8 @@
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from veil.base.types import Obj
     from veil.client.blocking import BlockingClient
-    from veil.types import Obj
 
 
 def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":

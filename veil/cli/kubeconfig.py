@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.client.command_line.connection import NodeConnection
 
 
 @click.command()

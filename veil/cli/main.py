@@ -17,10 +17,10 @@ from pathlib import Path
 import click
 
 from veil import __version__
-from veil.cli.groups import CommandGroup
-from veil.cli.output import print_error
+from veil.base.output import screen
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import print_error
 from veil.errors import ConfigInvalid, VeilError
-from veil.output import screen
 
 SECTIONS = {
     "Run workloads": {
@@ -145,7 +145,7 @@ class Commands(CommandGroup):
 @click.pass_context
 def veil(ctx: click.Context, kubeconfig: Path | None, context: str) -> None:
     """Run containers on machines that do not trust each other, placed under encryption."""
-    from veil.cli.connection import NodeConnection
+    from veil.client.command_line.connection import NodeConnection
 
     ctx.obj = NodeConnection(kubeconfig, context)
 

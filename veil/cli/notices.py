@@ -1,16 +1,16 @@
-"""Tells the user of a policy command which weaker limits nodes do not apply yet (:mod:`veil.chain.events.notices`)."""
+"""Tells the user of a policy command which weaker limits nodes do not apply yet (:mod:`veil.cluster.chain.events.notices`)."""
 
 from typing import TYPE_CHECKING
 
 import click
 
 if TYPE_CHECKING:
-    from veil.store.projection import Projection
+    from veil.model.store.projection import Projection
 
 
 def warn_of_notice(projection: "Projection", policy: bytes) -> None:
     """Warns if ``policy``, which is about to be set, has to wait."""
-    from veil.store.weakening import notice_s, weakened
+    from veil.model.store.weakening import notice_s, weakened
 
     waits_s, weaker = notice_s(projection.policy()), weakened(projection.policy(), policy)
     if waits_s and weaker and projection.epochs():
@@ -19,7 +19,7 @@ def warn_of_notice(projection: "Projection", policy: bytes) -> None:
 
 
 def warn_of_announced(projection: "Projection") -> None:
-    from veil.store.announced import announcements
+    from veil.model.store.announced import announcements
 
     for sentence in announcements(projection):
         click.echo(f"warning: {sentence}", err=True)

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from veil.cli.output import print_warning
+from veil.client.command_line.output import print_warning
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -11,14 +11,14 @@ if TYPE_CHECKING:
 
 def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
     """Returns a valid object without the preferred placement rules that the node does not know, and warns of each."""
-    from veil.manifest.kubernetes.wishes import without_wishes
-    from veil.manifest.values.located import path_text
+    from veil.model.manifest.kubernetes.wishes import without_wishes
+    from veil.model.manifest.values.located import path_text
 
     rest, paths = without_wishes(obj)
     if not paths:
         return obj
-    from veil.wire import compatibility
-    from veil.wire.compatibility import release_of
+    from veil.model.wire import compatibility
+    from veil.model.wire.compatibility import release_of
 
     version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], compatibility.PLACEMENT_RULES.version
     if compatibility.PLACEMENT_RULES.is_in(release_of(version)):

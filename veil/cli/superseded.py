@@ -3,8 +3,8 @@
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.chain.governance.upgrades import Governing
+    from veil.cluster.chain.client import RegistryChain
+    from veil.cluster.chain.governance.upgrades import Governing
 
 
 class Superseded(NamedTuple):
@@ -33,10 +33,10 @@ def old_channel(address: str) -> Superseded:
 
 async def superseded(chain: "RegistryChain", governing: "Governing | None") -> list[Superseded]:
     """Returns the registry's Governor and its channel, where they are not this release's."""
-    from veil.chain.governance.released_code import is_released_governor
-    from veil.channel.contract import is_released
-    from veil.types import Address
-    from veil.wire.policy import read_policy
+    from veil.base.types import Address
+    from veil.cluster.chain.governance.released_code import is_released_governor
+    from veil.cluster.channel.contract import is_released
+    from veil.model.wire.policy import read_policy
 
     outdated = []
     if governing is not None and (governor := governing.governor) is not None:

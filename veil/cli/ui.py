@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.client.command_line.connection import NodeConnection
 
 if TYPE_CHECKING:
     from veil.client.kubeconfig import KubeConfig
@@ -31,7 +31,7 @@ def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
 
 
 async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
-    from veil.console.server import Console
+    from veil.api.console.server import Console
 
     stop = asyncio.Event()
     for stop_signal in (signal.SIGINT, signal.SIGTERM):

@@ -6,7 +6,7 @@ from difflib import get_close_matches
 import click
 from click.exceptions import NoSuchCommand
 
-from veil.cli.connection import is_bare_name
+from veil.client.command_line.connection import is_bare_name
 from veil.errors import ConfigInvalid
 
 _KUBECTL_REPLACEMENTS = {

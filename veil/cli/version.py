@@ -3,7 +3,7 @@
 import click
 
 from veil import __version__
-from veil.cli.connection import NodeConnection
+from veil.client.command_line.connection import NodeConnection
 
 
 @click.command()

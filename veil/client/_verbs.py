@@ -8,8 +8,8 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import aclosing
 from typing import Any, Concatenate, ParamSpec
 
+from veil.base.types import Obj
 from veil.client.requests import Call
-from veil.types import Obj
 
 P = ParamSpec("P")
 

@@ -11,6 +11,7 @@ from typing import Any, Self
 import aiohttp
 import msgspec
 
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.client import requests
 from veil.client._verbs import async_stream, async_verb
 from veil.client.answers import Change, change_of, error_of
@@ -20,7 +21,6 @@ from veil.client.connectors import CONNECT_TIMEOUT_S, connector
 from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import Call
-from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import NotFound
 
 

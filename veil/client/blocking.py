@@ -13,6 +13,7 @@ from typing import Any, Self
 
 import msgspec
 
+from veil.base.types import Secret
 from veil.client import requests
 from veil.client._verbs import blocking_stream, blocking_verb
 from veil.client.answers import Change, change_of, error_of, warning_of
@@ -21,7 +22,6 @@ from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import Call
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, NodeUnavailable, NotFound, Unanswered, Untrusted
-from veil.types import Secret
 
 REQUEST_TIMEOUT_S = 30.0
 """How long a node may give no sign of life. An answer may take longer: a write waits for the chain."""

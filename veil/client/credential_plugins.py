@@ -13,9 +13,9 @@ from typing import Annotated
 
 import msgspec
 
+from veil.base.processes import subprocesses
+from veil.base.types import Clock, Obj
 from veil.errors import ConfigInvalid
-from veil.processes import subprocesses
-from veil.types import Clock, Obj
 
 RENEW_BEFORE_S = 10.0
 

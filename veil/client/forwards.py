@@ -5,10 +5,10 @@ import contextlib
 
 import aiohttp
 
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.client.execs import CLOSE, open_socket
 from veil.client.kinds import INSTANCES
 from veil.client.kubeconfig import KubeConfig
-from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ContainerFailed
 
 DATA, ERROR = 0, 1

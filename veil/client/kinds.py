@@ -7,8 +7,8 @@ object in its JSON form, as it travels.
 from dataclasses import dataclass, replace
 from urllib.parse import quote
 
+from veil.base.types import Obj as Obj
 from veil.errors import ConfigInvalid, did_you_mean
-from veil.types import Obj as Obj
 
 GROUP = "veil.dev"
 VERSION = "v1alpha1"

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
+from veil.base.types import Secret, SystemClock
 from veil.errors import ConfigInvalid
-from veil.types import Secret, SystemClock
 
 if TYPE_CHECKING:
     from veil.client.credential_plugins import CredentialPlugin
@@ -107,7 +107,7 @@ def of_server(path: Path, server: str, preferred: str) -> KubeConfig | None:
 
 def add(path: Path, name: str, config: KubeConfig) -> None:
     """Makes ``config`` the current context of a file, and keeps its other entries. Raises ConfigInvalid."""
-    from veil.durable import locked, replace_file
+    from veil.base.durable import locked, replace_file
 
     new = _parsed(dump({name: config}, name))
     try:
@@ -125,7 +125,7 @@ def follow(path: Path, earlier: KubeConfig, config: KubeConfig) -> None:
 
     The entries are known by the CA and the token of ``earlier``, which no other node has.
     """
-    from veil.durable import replace_file
+    from veil.base.durable import replace_file
 
     document = _read_or_new(path)
     before = yaml.safe_dump(document, sort_keys=False)
@@ -156,7 +156,7 @@ def dump(configs: Mapping[str, KubeConfig], current: str) -> str:
 
 def write(path: Path, configs: Mapping[str, KubeConfig], current: str) -> None:
     """Write :func:`dump` to ``path``, readable by its owner only, in one step."""
-    from veil.durable import replacing  # most commands only read
+    from veil.base.durable import replacing  # most commands only read
 
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     with replacing(path, draft=path.with_name(f".{path.name}.{os.getpid()}")) as file:

@@ -5,12 +5,12 @@ import logging
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Protocol
 
+from veil.base.concurrency.loops import Backoff
+from veil.base.types import Obj
 from veil.client.answers import Change
 from veil.client.blocking import WATCH_QUIET_MAX_S
 from veil.client.kinds import Resource
-from veil.concurrency.loops import Backoff
 from veil.errors import Conflict, VeilError
-from veil.types import Obj
 
 log = logging.getLogger(__name__)
 

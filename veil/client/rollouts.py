@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 
 from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, Obj, Resource
 from veil.errors import NotFound
-from veil.manifest.kubernetes import controller_revisions
-from veil.manifest.kubernetes.deployments import TEMPLATE_HASH, workload_of
-from veil.manifest.kubernetes.wishes import with_pod_notes
+from veil.model.manifest.kubernetes import controller_revisions
+from veil.model.manifest.kubernetes.deployments import TEMPLATE_HASH, workload_of
+from veil.model.manifest.kubernetes.wishes import with_pod_notes
 
 RESTARTED_AT = "veil.dev/restartedAt"
 """This annotation makes the template another one."""

@@ -10,16 +10,16 @@ from collections.abc import Callable
 
 from eth_hash.auto import keccak
 
-from veil.agent.machine.image_pulls import ImageRequest, Refusal
-from veil.agent.status import IMAGE_LIST_MISSING, IMAGE_NOT_ALLOWED
+from veil.base.types import Digest, ReplicaKey
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import ImageUnavailable, MeshUnavailable, NotFound, WireInvalid
-from veil.mesh.ports import Mesh
+from veil.host.agent.machine.image_pulls import ImageRequest, Refusal
+from veil.host.agent.status import IMAGE_LIST_MISSING, IMAGE_NOT_ALLOWED
+from veil.host.runtime.images.reference import parse_reference
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode
+from veil.model.wire.images import EVERY_IMAGE, IMAGES_MAX, ImageList
 from veil.node.signed_images import SignedImages
-from veil.runtime.images.reference import parse_reference
-from veil.store.projection import Projection
-from veil.types import Digest, ReplicaKey
-from veil.wire.codec import decode
-from veil.wire.images import EVERY_IMAGE, IMAGES_MAX, ImageList
 
 log = logging.getLogger(__name__)
 
@@ -40,7 +40,7 @@ def image_name(image: str) -> Digest:
 class AllowedImages:
     """Refuses images that the registry does not allow, and those that ``signed`` refuses.
 
-    Implements :class:`veil.agent.machine.image_pulls.ImagePolicy`.
+    Implements :class:`veil.host.agent.machine.image_pulls.ImagePolicy`.
     """
 
     def __init__(self, projection: Projection, mesh: Mesh, signed: SignedImages) -> None:

@@ -1,20 +1,20 @@
 """The node keeps its projection up with the chain, and says so when it cannot.
 
-:mod:`veil.chain.events.informer` waits for an unreachable chain without an error. Some chains make no blocks while there are no
-transactions, so the time of the endpoint's last answer tells an idle chain from an unreachable one.
+:mod:`veil.cluster.chain.events.informer` waits for an unreachable chain without an error. Some chains make no blocks while there
+are no transactions, so the time of the endpoint's last answer tells an idle chain from an unreachable one.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 
-from veil.chain.events.history import keep_up
-from veil.chain.ports import BlockEvents, Chain
-from veil.chain.standstill import Standstill
+from veil.base.monitoring import metrics
+from veil.base.types import Clock
+from veil.cluster.chain.events.history import keep_up
+from veil.cluster.chain.ports import BlockEvents, Chain
+from veil.cluster.chain.standstill import Standstill
 from veil.errors import VeilError
-from veil.monitoring import metrics
-from veil.store.projection import Projection
-from veil.types import Clock
+from veil.model.store.projection import Projection
 
 log = logging.getLogger(__name__)
 

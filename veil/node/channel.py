@@ -1,8 +1,8 @@
-"""The state channel is switched on while the cluster's policy names a contract for it (:mod:`veil.channel`).
+"""The state channel is switched on while the cluster's policy names a contract for it (:mod:`veil.cluster.channel`).
 
 While it is off, objects are written to the chain. A namespace's *ledger* holds the objects that were written through the channel
 and are ahead of the chain. When a cluster gives its channel up, home nodes first bring these onto the chain, and nothing new is
-certified. A channel on standby is used only during a standstill (:mod:`veil.channel.standby`).
+certified. A channel on standby is used only during a standstill (:mod:`veil.cluster.channel.standby`).
 """
 
 import asyncio
@@ -11,17 +11,17 @@ from collections.abc import Awaitable, Callable
 from functools import lru_cache
 from pathlib import Path
 
-from veil.chain.ports import Objects
-from veil.channel.channel import Channel
-from veil.channel.generations import in_channel, on_chain
-from veil.concurrency.task_set import TaskSet
-from veil.identity import peer_id_text
+from veil.base.concurrency.task_set import TaskSet
+from veil.base.identity import peer_id_text
+from veil.base.types import Address, Generation, NamespaceId, ObjectId, PeerId, namespace_of
+from veil.cluster.chain.ports import Objects
+from veil.cluster.channel.channel import Channel
+from veil.cluster.channel.generations import in_channel, on_chain
+from veil.model.store.projection import Projection
+from veil.model.store.rows import ObjectRow
+from veil.model.wire.objects import KINDS
+from veil.model.wire.policy import has_standby_channel, names_channel, read_policy
 from veil.node.loop import LevelLoop
-from veil.store.projection import Projection
-from veil.store.rows import ObjectRow
-from veil.types import Address, Generation, NamespaceId, ObjectId, PeerId, namespace_of
-from veil.wire.objects import KINDS
-from veil.wire.policy import has_standby_channel, names_channel, read_policy
 
 log = logging.getLogger(__name__)
 
@@ -49,7 +49,7 @@ def _channel_in_policy(policy: bytes) -> str:
 
 
 class ChannelSwitch:
-    """Writes objects to the channel while there is one, else to the chain. Implements :class:`veil.chain.ports.Objects`.
+    """Writes objects to the channel while there is one, else to the chain. Implements :class:`veil.cluster.chain.ports.Objects`.
 
     ``make`` opens a channel, given the path of its database and the address of its contract. ``reach_head`` is
     :meth:`veil.node.chain_follower.ChainFollower.reach_head`.
@@ -112,7 +112,7 @@ class ChannelSwitch:
         """True if the projection has all that the chain's endpoint and enough signers show now, in ``namespace`` or else in all.
 
         It asks each time, because a node cannot tell by itself that it has missed a write. An endpoint can lag unnoticed, and
-        :meth:`veil.channel.catching_up.CatchingUp.fetch_all` says what signers can hide.
+        :meth:`veil.cluster.channel.catching_up.CatchingUp.fetch_all` says what signers can hide.
         """
         awaited = await self._fetch_view(namespace, all_signers=all_signers)
         if namespace is None:

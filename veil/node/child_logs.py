@@ -9,10 +9,10 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base.output.log_format import level_of
+from veil.base.processes.log_files import LOG_MAX_BYTES, trim
+from veil.host.services.state import LOG, SITES_LOG
 from veil.node.log_lines import goes_to_journal
-from veil.output.log_format import level_of
-from veil.processes.log_files import LOG_MAX_BYTES, trim
-from veil.services.state import LOG, SITES_LOG
 
 log = logging.getLogger(__name__)
 

@@ -8,15 +8,15 @@ from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
-from veil.concurrency.loops import Backoff, cleanup_timeout
+from veil.base.concurrency.loops import Backoff, cleanup_timeout
+from veil.base.processes import subprocesses
+from veil.base.processes.child import OUTSIDE, environment
+from veil.base.types import Address, Obj
 from veil.errors import ConfigInvalid
-from veil.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
 from veil.node.instances.replicas import Coordinates
-from veil.processes import subprocesses
-from veil.processes.child import OUTSIDE, environment
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)
 

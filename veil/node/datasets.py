@@ -3,18 +3,18 @@
 import asyncio
 from collections.abc import Callable
 
-from veil.agent.dataset_guard import DatasetGuard
-from veil.agent.network.networks import Networks, RuntimeNetworks
-from veil.agent.volumes.dataset_mounts import check_folder
-from veil.datasets.admission import DatasetAdmission, WorkloadFacts
-from veil.datasets.images import DatasetImages
-from veil.datasets.rules import Dataset
-from veil.datasets.site import DatasetFiles, DatasetSite, bypass
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Clock, ClusterId, ObjectId, namespace_of
 from veil.errors import NotFound
+from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.network.networks import Networks, RuntimeNetworks
+from veil.host.agent.volumes.dataset_mounts import check_folder
+from veil.host.datasets.admission import DatasetAdmission, WorkloadFacts
+from veil.host.datasets.images import DatasetImages
+from veil.host.datasets.rules import Dataset
+from veil.host.datasets.site import DatasetFiles, DatasetSite, bypass
+from veil.model.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 from veil.node.view import NodeView
-from veil.settings.node import NodeSettings
-from veil.types import Clock, ClusterId, ObjectId, namespace_of
-from veil.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 
 
 def facts_of(

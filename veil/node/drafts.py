@@ -3,18 +3,18 @@
 from eth_utils.address import is_address, to_checksum_address
 
 from veil.api.drafts import ImageChange, SettingsChange
-from veil.chain.client import RegistryChain
-from veil.chain.governance.unsigned import CallToMake, safe_batch
-from veil.chain.queries import try_call
+from veil.base.types import Address, Obj
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.governance.unsigned import CallToMake, safe_batch
+from veil.cluster.chain.queries import try_call
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import InvalidInput, NotFound, Unavailable
-from veil.mesh.ports import Mesh
-from veil.objects.agreed import describe_images
-from veil.objects.assemble import API_VERSION
-from veil.store.projection import Projection
-from veil.types import Address, Obj
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.images import ImageList, manifest_of
-from veil.wire.policy import changed, policy_fields, read_policy, write_policy
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.images import ImageList, manifest_of
+from veil.model.wire.policy import changed, policy_fields, read_policy, write_policy
+from veil.secrecy.objects.agreed import describe_images
+from veil.secrecy.objects.assemble import API_VERSION
 
 FETCH_TIMEOUT_S = 5.0
 

@@ -10,15 +10,15 @@ until the node is uncordoned: its guests get notice (:mod:`veil.node.lending.rec
 from collections.abc import Callable
 from typing import Protocol
 
+from veil.base.types import Clock, Obj, ObjectId, ReplicaKey, rfc3339
+from veil.cluster.members_chain.drain import WITHDRAWN, Withdrawal
 from veil.errors import Conflict, Forbidden, NotFound
-from veil.members_chain.drain import WITHDRAWN, Withdrawal
+from veil.model.rollout.names import instance_name
+from veil.model.store.journal import Binding
+from veil.model.wire.placement.moves import MoveVerdict
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import Steering
 from veil.node.guests import Guests
-from veil.rollout.names import instance_name
-from veil.store.journal import Binding
-from veil.types import Clock, Obj, ObjectId, ReplicaKey, rfc3339
-from veil.wire.placement.moves import MoveVerdict
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import Steering
 
 ASKED_S = 15.0
 """How long a drain goes on after it was last asked for."""

@@ -4,9 +4,13 @@ import asyncio
 import logging
 from functools import cached_property, partial
 
-from veil.agent.grace import Grace
-from veil.agent.node_log_filter import FigureFilter
-from veil.lending.hours import is_within
+from veil.base.processes import memory
+from veil.host.agent.grace import Grace
+from veil.host.agent.node_log_filter import FigureFilter
+from veil.host.lending.hours import is_within
+from veil.host.services.supervisor import PERIOD_S as SERVICES_S
+from veil.model.wire.claims import opened_size
+from veil.model.wire.steering import place_of
 from veil.node.access import certificates
 from veil.node.child_logs import LOGS_S, ChildLogs
 from veil.node.conditions.disk import CHECK_S
@@ -32,11 +36,7 @@ from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
-from veil.objects.sweep import SWEEP_S
-from veil.processes import memory
-from veil.services.supervisor import PERIOD_S as SERVICES_S
-from veil.wire.claims import opened_size
-from veil.wire.steering import place_of
+from veil.secrecy.objects.sweep import SWEEP_S
 
 log = logging.getLogger(__name__)
 

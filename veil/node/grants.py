@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.agent.machine.consent import Consent
-from veil.agent.volumes.nfs import NfsMounts
-from veil.types import ObjectId
-from veil.wire.needs import MachineNeeds
+from veil.base.types import ObjectId
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.volumes.nfs import NfsMounts
+from veil.model.wire.needs import MachineNeeds
 
 
 class Grants:

@@ -3,15 +3,15 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from veil.access.access import Access
-from veil.chain.records import organisation_role, role_address
-from veil.lending.guest_book import GuestBook
-from veil.lending.hours import closes_at_s
-from veil.lending.stored import Lending
-from veil.store.envelopes import envelope_of
-from veil.store.projection import Projection
-from veil.types import Clock, Figures, ObjectId, namespace_of
-from veil.wire.objects import KINDS
+from veil.base.types import Clock, Figures, ObjectId, namespace_of
+from veil.cluster.chain.records import organisation_role, role_address
+from veil.host.lending.guest_book import GuestBook
+from veil.host.lending.hours import closes_at_s
+from veil.host.lending.stored import Lending
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import KINDS
+from veil.secrecy.access.access import Access
 
 UNKNOWN = "unknown"
 """Stands for the organisation of a namespace that is gone, or whose owner has not accepted it."""

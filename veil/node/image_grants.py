@@ -3,13 +3,13 @@
 import asyncio
 from collections.abc import Iterable
 
-from veil.agent.warnings import InstanceWarnings
+from veil.base.types import Clock
 from veil.errors import Forbidden, ImageUnavailable
+from veil.host.agent.warnings import InstanceWarnings
+from veil.host.runtime.images.credentials import login_for, usable
+from veil.host.runtime.images.reference import ImageReference
+from veil.host.runtime.images.registries import Registries
 from veil.node.conditions.health import ConditionVerdict
-from veil.runtime.images.credentials import login_for, usable
-from veil.runtime.images.reference import ImageReference
-from veil.runtime.images.registries import Registries
-from veil.types import Clock
 
 CHECK_S = 60.0
 """How long a verdict is kept: it takes a look-up for each registry."""

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import TextIO
 
-from veil.bounded_dict import BoundedDict
-from veil.output.log_format import Lines
-from veil.output.printable import printable_json
+from veil.base.bounded_dict import BoundedDict
+from veil.base.output.log_format import Lines
+from veil.base.output.printable import printable_json
 
 TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 

@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 
-from veil.concurrency.loops import RETRY_FIRST_S, RETRY_MAX_S, on_beat
-from veil.concurrency.work_queue import RetryPauses, WorkQueue
+from veil.base.concurrency.loops import RETRY_FIRST_S, RETRY_MAX_S, on_beat
+from veil.base.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import ChainStands
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)

@@ -10,26 +10,26 @@ from typing import cast
 from msgspec import structs
 
 from veil import __version__
-from veil.chain.ports import Registry
+from veil.base.identity import Identity, cluster_id, peer_id_text
+from veil.base.types import Address, ClusterId, PeerId
+from veil.cluster.chain.ports import Registry
+from veil.cluster.mesh.addresses import ADDRESSES_MAX, leads_away
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import ConfigInvalid, LimitExceeded
-from veil.identity import Identity, cluster_id, peer_id_text
-from veil.mesh.addresses import ADDRESSES_MAX, leads_away
-from veil.mesh.ports import Mesh
+from veil.model.store.journal import Journal
+from veil.model.store.projection import Projection
+from veil.model.store.rows import MEMBER_STATUSES
+from veil.model.wire import compatibility
+from veil.model.wire.codec import Message, decode, encode
+from veil.model.wire.forms import least_version_hint
+from veil.model.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.policy import least_version_in, reads_extensible
+from veil.model.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, PresenceOfOneWhoStandsAside
+from veil.model.wire.scalars import LABELS_MAX
+from veil.model.wire.signed import sign
 from veil.node.conditions.reachability import judge_reachability
 from veil.node.epochs.share_ownership import ShareClaims
-from veil.store.journal import Journal
-from veil.store.projection import Projection
-from veil.store.rows import MEMBER_STATUSES
-from veil.types import Address, ClusterId, PeerId
-from veil.wire import compatibility
-from veil.wire.codec import Message, decode, encode
-from veil.wire.forms import least_version_hint
-from veil.wire.nodes import NodeInfo, node_info_form, without_architecture, without_datasets
-from veil.wire.offers import NodeOffers
-from veil.wire.policy import least_version_in, reads_extensible
-from veil.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, PresenceOfOneWhoStandsAside
-from veil.wire.scalars import LABELS_MAX
-from veil.wire.signed import sign
 
 log = logging.getLogger(__name__)
 

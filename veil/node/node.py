@@ -11,12 +11,14 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import partial
 
-from veil.chain.missing_blocks import MissingBlocks
-from veil.concurrency.loops import restart_on_error
+from veil.base.concurrency.loops import restart_on_error
+from veil.base.identity import peer_id_text
+from veil.base.monitoring import traces
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Obj
+from veil.cluster.chain.missing_blocks import MissingBlocks
+from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid
-from veil.identity import peer_id_text
-from veil.mesh.addresses import HOW_TO_BE_DIALLED
-from veil.monitoring import traces
 from veil.node.conditions.standstill import StandstillWatch
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
@@ -26,8 +28,6 @@ from veil.node.parts.foundation import Foundation, make_foundation
 from veil.node.parts.later_parts import Duty
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
-from veil.settings.node import NodeSettings
-from veil.types import Obj
 
 log = logging.getLogger(__name__)
 

@@ -1,10 +1,10 @@
 """Reads from the operator's settings what this node offers to the workloads of every namespace."""
 
-from veil.agent.machine.consent import Consent
-from veil.agent.plan.runtime_classes import RuntimeClasses
-from veil.runtime.images.oci import architecture
-from veil.settings.node import NodeSettings
-from veil.wire.offers import NodeOffers
+from veil.base.settings.node import NodeSettings
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.plan.runtime_classes import RuntimeClasses
+from veil.host.runtime.images.oci import architecture
+from veil.model.wire.offers import NodeOffers
 
 
 def offers_of(settings: NodeSettings, consent: Consent, classes: RuntimeClasses) -> NodeOffers:

@@ -3,29 +3,32 @@
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
-from veil.agent.network.firewall import Attached, gateway_of
-from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
-from veil.agent.network.own_block import OwnBlock
-from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.base.identity import DiskKey
+from veil.base.settings.loading import docker_files
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Figures
 from veil.errors import ConfigInvalid
-from veil.identity import DiskKey
-from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes, only_own_kernels
-from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
-from veil.runtime.docker import DockerRuntime
-from veil.runtime.images.registries import Registries
-from veil.runtime.machine.cgroups import CgroupLimits
-from veil.runtime.ports import Runtime
-from veil.runtime.process import ProcessRuntime
-from veil.services.policies import FREE
-from veil.services.state import ServedInstance
-from veil.services.supervisor import CarrierSupervisor
-from veil.settings.loading import docker_files
-from veil.settings.node import NodeSettings
-from veil.types import Figures
+from veil.host.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
+from veil.host.agent.network.firewall import Attached, gateway_of
+from veil.host.agent.network.networks import Networks, RuntimeNetworks, networks_in
+from veil.host.agent.network.own_block import OwnBlock
+from veil.host.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.host.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes, only_own_kernels
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
+from veil.host.runtime.docker import DockerRuntime
+from veil.host.runtime.images.registries import Registries
+from veil.host.runtime.machine.cgroups import CgroupLimits
+from veil.host.runtime.ports import Runtime
+from veil.host.runtime.process import ProcessRuntime
+from veil.host.services.policies import FREE
+from veil.host.services.state import ServedInstance
+from veil.host.services.supervisor import CarrierSupervisor
 
 PIDS_GIVEN_PERCENT = 75
-"""All containers' part of the machine's process ids. At 90 % the node accepts no work (:mod:`veil.agent.machine.pressure`)."""
+"""All containers' part of the machine's process ids.
+
+At 90 % the node accepts no work (:mod:`veil.host.agent.machine.pressure`).
+"""
 
 PIDS_LENT_PERCENT = 50
 """The guests' part of the containers' process ids, on a node with a share."""

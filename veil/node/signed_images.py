@@ -6,17 +6,17 @@ The policy pins a trusted root by its digest. The root is fetched by that digest
 from collections.abc import Callable
 from functools import lru_cache
 
-from veil.agent.machine.image_pulls import ImageRequest, Refusal
-from veil.agent.status import IMAGE_NOT_SIGNED, IMAGE_NOT_VERIFIED, IMAGE_REFUSED_BY_NODE, PULLING
+from veil.base.types import Clock, Digest, ObjectId, ReplicaKey
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import MeshUnavailable, NotFound, WireInvalid
-from veil.mesh.ports import Mesh
-from veil.placement.rules.eligibility import WORKLOAD
-from veil.signatures.signers import ImageSigner, SignerRule
-from veil.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
-from veil.store.projection import Projection
-from veil.types import Clock, Digest, ObjectId, ReplicaKey
-from veil.wire.policy import signers_in
-from veil.wire.signers import TrustedSigner
+from veil.host.agent.machine.image_pulls import ImageRequest, Refusal
+from veil.host.agent.status import IMAGE_NOT_SIGNED, IMAGE_NOT_VERIFIED, IMAGE_REFUSED_BY_NODE, PULLING
+from veil.host.signatures.signers import ImageSigner, SignerRule
+from veil.host.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
+from veil.model.store.projection import Projection
+from veil.model.wire.policy import signers_in
+from veil.model.wire.signers import TrustedSigner
+from veil.secrecy.placement.rules.eligibility import WORKLOAD
 
 FETCH_TIMEOUT_S = 5.0
 
@@ -84,7 +84,7 @@ class SignedImages:
         return row is None or self._declined.get((workload, row.template_generation), float("-inf")) <= self._clock.monotonic_s()
 
     def refusal(self, request: ImageRequest, manifest: str, key: ReplicaKey, wake: Callable[[], None]) -> Refusal | None:
-        """Implements :meth:`veil.agent.machine.image_pulls.ImagePolicy.signature_refusal`."""
+        """Implements :meth:`veil.host.agent.machine.image_pulls.ImagePolicy.signature_refusal`."""
         image = ImageToVerify(request.image, manifest, request.login, request.own, key.namespace_id)
         for rule in self._rules():
             verdict = (

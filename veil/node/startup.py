@@ -13,9 +13,9 @@ from typing import Any
 
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, wait_random_exponential
 
-from veil.concurrency.retries import retrying
-from veil.concurrency.task_set import cancel_and_wait
-from veil.durable import replace_file
+from veil.base.concurrency.retries import retrying
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.durable import replace_file
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, VeilError
 from veil.node.chain_follower import ChainFollower
 from veil.node.parts.foundation import Foundation

@@ -2,14 +2,14 @@
 
 import asyncio
 
-from veil.chain.client import RegistryChain
-from veil.chain.governance.deploy import ADMIN
-from veil.chain.governance.timelock_events import read_timelock
-from veil.chain.governance.timelock_queue import describe_operation
-from veil.chain.governance.upgrades import timelock_among
-from veil.chain.records import role_id
-from veil.store.projection import Projection
-from veil.types import Clock, Obj
+from veil.base.types import Clock, Obj
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.governance.deploy import ADMIN
+from veil.cluster.chain.governance.timelock_events import read_timelock
+from veil.cluster.chain.governance.timelock_queue import describe_operation
+from veil.cluster.chain.governance.upgrades import timelock_among
+from veil.cluster.chain.records import role_id
+from veil.model.store.projection import Projection
 
 KEPT_S = 30.0
 """How old an answer may be. Each one reads the timelock's whole history, at every endpoint; its delays are days."""

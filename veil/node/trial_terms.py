@@ -1,15 +1,15 @@
 """Tells the API which nodes a trial would ask, and whether the committee's hourly limit of replicas applies to it."""
 
-from veil.access.table import Content, reads
+from veil.base.types import PeerId
+from veil.model.wire.datasets import dataset_digests
+from veil.model.wire.objects import Envelope, namespace_id
 from veil.node.instances.permissions import LIKE_FULL, needed_permissions
 from veil.node.view import NodeView
-from veil.objects.canonical import make_envelope
-from veil.objects.split import ObjectParts
-from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import selected_nodes
-from veil.types import PeerId
-from veil.wire.datasets import dataset_digests
-from veil.wire.objects import Envelope, namespace_id
+from veil.secrecy.access.table import Content, reads
+from veil.secrecy.objects.canonical import make_envelope
+from veil.secrecy.objects.split import ObjectParts
+from veil.secrecy.placement.rules.company import strangers_of
+from veil.secrecy.placement.rules.eligibility import selected_nodes
 
 
 class ClusterTerms:

@@ -5,21 +5,21 @@ from collections.abc import Callable
 from functools import lru_cache
 
 from veil import __version__
-from veil.access.access import Access
-from veil.access.departed import owner_has_departed
-from veil.chain.records import ASK_FREELY, role_id
+from veil.base.types import ObjectId, PeerId, Term, namespace_of
+from veil.cluster.chain.records import ASK_FREELY, role_id
 from veil.errors import WireInvalid
-from veil.placement.ports import Asker
-from veil.store.envelopes import envelope_of
-from veil.store.projection import Projection
-from veil.store.rows import Announced, LogRow, NodeRows, ObjectRow
-from veil.store.weakening import limits_in
-from veil.types import ObjectId, PeerId, Term, namespace_of
-from veil.wire import compatibility
-from veil.wire.compatibility import release_of, version_text
-from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import KINDS, Envelope
-from veil.wire.policy import ClusterPolicy, least_version_in, read_policy
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.projection import Projection
+from veil.model.store.rows import Announced, LogRow, NodeRows, ObjectRow
+from veil.model.store.weakening import limits_in
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import release_of, version_text
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.objects import KINDS, Envelope
+from veil.model.wire.policy import ClusterPolicy, least_version_in, read_policy
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.departed import owner_has_departed
+from veil.secrecy.placement.ports import Asker
 
 log = logging.getLogger(__name__)
 

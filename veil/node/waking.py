@@ -7,15 +7,15 @@ loops that a :class:`Duty` names; every other loop says itself what wakes it (:c
 
 from collections.abc import Callable, Iterator, Sequence
 
-from veil.manifest.ending import is_to_end
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.manifest.steering import has_data
+from veil.base.types import Obj
+from veil.model.manifest.ending import is_to_end
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.steering import has_data
+from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.store.projection import Projection
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import Periodic
 from veil.node.parts.later_parts import Duty
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.store.projection import Projection
-from veil.types import Obj
 
 WOKEN_BY_REGISTRY = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
 WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.ACTING, Duty.COPIES)

@@ -8,14 +8,14 @@ from eth_hash.auto import keccak
 
 from tests.doubles.chain.ledger import MEMBERS, NONE, State, forbidden, require_proof
 from tests.doubles.chain.liability import FakeLiability
-from veil.chain import ports
-from veil.chain.administration import COMMITTEE_MAX, HOME_PEERS_MAX, TURN_S
-from veil.chain.ports import ChainEvent, NodeStatus
-from veil.chain.records import EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, role_address, role_id
+from veil.base.types import Address, Digest, Epoch, NamespaceId, PeerId, Shard, namespace_object_id
+from veil.cluster.chain import ports
+from veil.cluster.chain.administration import COMMITTEE_MAX, HOME_PEERS_MAX, TURN_S
+from veil.cluster.chain.ports import ChainEvent, NodeStatus
+from veil.cluster.chain.records import EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, role_address, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound, NotYet
-from veil.types import Address, Digest, Epoch, NamespaceId, PeerId, Shard, namespace_object_id
-from veil.wire.merkle import is_in
-from veil.wire.objects import KINDS
+from veil.model.wire.merkle import is_in
+from veil.model.wire.objects import KINDS
 
 EPOCH_AHEAD_MAX = 2**32
 """How far the number of a new key epoch may be ahead of the last one."""
@@ -25,7 +25,7 @@ NOBODY = Address("0x" + "0" * 40)
 
 
 class FakeAdministration(FakeLiability):
-    """Does what :class:`veil.chain.client_administration.AdministrationClient` does."""
+    """Does what :class:`veil.cluster.chain.client_administration.AdministrationClient` does."""
 
     # namespaces
 

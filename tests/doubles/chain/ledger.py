@@ -10,7 +10,8 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from veil.chain.ports import (
+from veil.base.types import Address, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
+from veil.cluster.chain.ports import (
     EMPTY_HEAD,
     Block,
     ChainEvent,
@@ -21,11 +22,10 @@ from veil.chain.ports import (
     RegistryHead,
     RightsEnded,
 )
-from veil.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
-from veil.chain.standstill import Standstill
+from veil.cluster.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
+from veil.cluster.chain.standstill import Standstill
 from veil.errors import ChainUnavailable, Conflict, Forbidden, InvalidInput, NotFound, Refused
-from veil.types import Address, Digest, Generation, NamespaceId, ObjectId, PeerId, Shard
-from veil.wire.objects import KINDS
+from veil.model.wire.objects import KINDS
 
 NAMESPACE = KINDS["Namespace"]
 

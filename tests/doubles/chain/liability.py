@@ -7,13 +7,13 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
 from tests.doubles.chain.ledger import MEMBERS, NONE, Ledger, State, forbidden
-from veil.chain import ports
-from veil.chain.administration import PAUSE_MAX_S, TERMS_NOTICE_S
-from veil.chain.ports import ChainEvent, NodeStatus
-from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, role_id
+from veil.base.types import Address, Digest, PeerId, Shard
+from veil.cluster.chain import ports
+from veil.cluster.chain.administration import PAUSE_MAX_S, TERMS_NOTICE_S
+from veil.cluster.chain.ports import ChainEvent, NodeStatus
+from veil.cluster.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound
-from veil.types import Address, Digest, PeerId, Shard
-from veil.wire.merkle import is_in
+from veil.model.wire.merkle import is_in
 
 PERIOD_MAX_S = 365 * 24 * 3600
 """How long an unbonding or resolving period is at most."""
@@ -22,7 +22,7 @@ NOBODY = Address("0x" + "0" * 40)
 
 
 class FakeLiability:
-    """The part of :class:`veil.chain.client_administration.AdministrationClient` that is about stakes, disputes and pauses."""
+    """The part of :class:`.chain.client_administration.AdministrationClient` that is about stakes, disputes and pauses."""
 
     ledger: Ledger
     operator: Address

@@ -24,8 +24,10 @@ from tests.doubles.chain.ledger import (
     require_generation,
     require_proof,
 )
-from veil.chain import ports
-from veil.chain.ports import (
+from veil.base.identity import cluster_id
+from veil.base.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_object_id, namespace_of
+from veil.cluster.chain import ports
+from veil.cluster.chain.ports import (
     EMPTY_HEAD,
     ENVELOPE_MAX_BYTES,
     INFO_MAX_BYTES,
@@ -39,13 +41,11 @@ from veil.chain.ports import (
     RegistryHead,
     Rollback,
 )
-from veil.chain.records import EpochDigests, ObjectState, Right
-from veil.chain.standstill import Standstill
+from veil.cluster.chain.records import EpochDigests, ObjectState, Right
+from veil.cluster.chain.standstill import Standstill
 from veil.errors import AlreadyExists, Conflict, HeadMismatch, InvalidInput, LimitExceeded
-from veil.identity import cluster_id
-from veil.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard, namespace_object_id, namespace_of
-from veil.wire.merkle import is_in
-from veil.wire.objects import KINDS
+from veil.model.wire.merkle import is_in
+from veil.model.wire.objects import KINDS
 
 FAKE_REGISTRY = Address("0x" + "fa" * 20)
 
@@ -76,7 +76,7 @@ def fake_signature(operator: Address, peer: PeerId, incarnation: int) -> bytes:
 
 
 class FakeChain(FakeAdministration):
-    """One account's view of a :class:`Ledger`. Implements :class:`veil.chain.ports.Registry`."""
+    """One account's view of a :class:`Ledger`. Implements :class:`veil.cluster.chain.ports.Registry`."""
 
     def __init__(self, ledger: Ledger, operator: Address) -> None:
         self.ledger = ledger

@@ -8,7 +8,7 @@ import asyncio
 from dataclasses import dataclass, field
 from typing import Literal
 
-from veil.types import PeerId
+from veil.base.types import PeerId
 
 Leg = Literal["request", "reply"]
 

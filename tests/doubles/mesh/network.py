@@ -1,8 +1,8 @@
 """A mesh in one process, for tests of what uses the mesh: many peers, faults on demand, virtual time.
 
 Time passes by ``sleep`` (given by the test) and by the running loop's clock, so a test under a virtual clock never waits.
-It behaves as :class:`veil.mesh.client.LibP2PMesh` does, and both pass the same conformance tests; what it does not have is
-encryption: ``FakeNetwork.passed`` shows each payload as its sender gave it. Membership is what the test says it is.
+It behaves as :class:`veil.cluster.mesh.client.LibP2PMesh` does, and both pass the same conformance tests; what it does not have
+is encryption: ``FakeNetwork.passed`` shows each payload as its sender gave it. Membership is what the test says it is.
 """
 
 import asyncio
@@ -10,10 +10,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iter
 from typing import TypeVar
 
 from tests.doubles.mesh.faults import Delay, Drop, Fault, Hold, Passage
-from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
-from veil.identity import peer_id_text
-from veil.mesh.feed import Feed
-from veil.mesh.ports import (
+from veil.base.identity import peer_id_text
+from veil.base.types import Digest, PeerId
+from veil.cluster.mesh.feed import Feed
+from veil.cluster.mesh.ports import (
     BLOB_MAX_BYTES,
     METADATA_MAX_BYTES,
     REQUEST_MAX_BYTES,
@@ -23,8 +23,8 @@ from veil.mesh.ports import (
     Reach,
     with_small_marked,
 )
-from veil.types import Digest, PeerId
-from veil.wire.codec import sha256
+from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
+from veil.model.wire.codec import sha256
 
 Sleep = Callable[[float], Awaitable[None]]
 F = TypeVar("F", bound=Fault)
@@ -138,7 +138,7 @@ class FakeNetwork:
 
 
 class FakeMesh:
-    """One peer's :class:`veil.mesh.ports.Mesh`."""
+    """One peer's :class:`veil.cluster.mesh.ports.Mesh`."""
 
     def __init__(self, network: FakeNetwork, peer: PeerId) -> None:
         self.peer_id = peer

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from veil.identity import Identity
-from veil.objects.names.key_files import KeyFiles
-from veil.types import ObjectId
-from veil.wire.objects import namespace_id, object_id
+from veil.base.identity import Identity
+from veil.base.types import ObjectId
+from veil.model.wire.objects import namespace_id, object_id
+from veil.secrecy.objects.names.key_files import KeyFiles
 
 
 def name_on_chain(node: Path, kind: str, namespace: str, name: str) -> str:

@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from veil.runtime.images.busybox import busybox_layer, write_image
+from veil.host.runtime.images.busybox import busybox_layer, write_image
 
 REDIS = Path("/usr/bin/redis-check-rdb")
 """What the package redis-tools calls it. By its other name it is the server."""

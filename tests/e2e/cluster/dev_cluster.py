@@ -20,7 +20,7 @@ from tests.e2e.cluster.aliases import id_on_chain
 from tests.e2e.cluster.names import NAMESPACE
 from tests.integration.gitops.real_programs import PROGRAMS
 from tests.slowness import SLOWDOWN
-from veil.types import ObjectId
+from veil.base.types import ObjectId
 
 ROOT = Path(__file__).parents[3]
 LOG_LINES = 60
@@ -199,6 +199,6 @@ def kill(cluster: Cluster, name: str) -> None:
 
 def chosen_runtime() -> str:
     """containerd where it can run; plain processes elsewhere."""
-    from veil.runtime.daemon import why_unavailable
+    from veil.host.runtime.daemon import why_unavailable
 
     return "process" if why_unavailable() else "containerd"

@@ -12,10 +12,10 @@ from bench.mesh.captures import read_capture
 from tests.e2e.cluster.chain_state import unhexed
 from tests.e2e.cluster.dev_cluster import Cluster
 from veil.api.kinds import KINDS
+from veil.base.identity import parse_peer_id
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import NODES
 from veil.client.requests import LENDING_PATH, Call
-from veil.identity import parse_peer_id
 
 CAPTURE = "capture.bin"
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import psutil
 
 from tests.first_process import first_process, runs_its_program
-from veil.runtime.machine.detached import read_record
-from veil.runtime.machine.leftovers import cgroup_roots, remove_cgroups
-from veil.runtime.machine.mounts import unmount_below
+from veil.host.runtime.machine.detached import read_record
+from veil.host.runtime.machine.leftovers import cgroup_roots, remove_cgroups
+from veil.host.runtime.machine.mounts import unmount_below
 
 GONE_DEADLINE_S = 60.0
 LOOK_S = 0.2

@@ -2,7 +2,7 @@
 
 import os
 
-from veil.dev.layout import ORGANISATIONS
+from veil.cli.dev_cluster.layout import ORGANISATIONS
 
 KIND = os.environ.get("VEIL_TEST_CLUSTER", "plain")
 UP_OPTIONS = {"plain": (), "founded": ("--founded", "--chain", "anvil"), "members": ("--founded",)}[KIND]

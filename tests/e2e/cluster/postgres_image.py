@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from veil.runtime.images.busybox import busybox_layer, write_image
+from veil.host.runtime.images.busybox import busybox_layer, write_image
 
 _PROGRAMS = ("initdb", "postgres", "psql", "pg_dump", "pg_isready")
 

@@ -6,12 +6,12 @@ from typing import Any
 import pytest
 
 from tests.browser.sample import IMAGE, PROGRAM, condition, member
+from veil.base.types import Obj
 from veil.client.kinds import WORKLOADS
 from veil.client.rollouts import RESTARTED_AT
-from veil.datasets.site import DatasetFiles
-from veil.objects import revisions
-from veil.types import Obj
-from veil.wire.peers.backups import ListedCopy
+from veil.host.datasets.site import DatasetFiles
+from veil.model.wire.peers.backups import ListedCopy
+from veil.secrecy.objects import revisions
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 

@@ -12,16 +12,16 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.integration.chain.organisations.founded import Founded, founded_on
-from tests.unit.founding.lines import CHARTER
-from veil.chain.devchain import DevChain
-from veil.chain.events.history import read_registry
+from tests.unit.node.founding.lines import CHARTER
+from veil.base.settings.loading import load_settings, write_settings
 from veil.cli.main import run
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.events.history import read_registry
 from veil.errors import Forbidden
-from veil.founding.answers import OperatorAnswers, write_answers
-from veil.founding.words import six_words
-from veil.node.overview.cluster import ClusterOverview
-from veil.settings.loading import load_settings, write_settings
-from veil.store.objects import ObjectStore
+from veil.features.overview.cluster import ClusterOverview
+from veil.model.store.objects import ObjectStore
+from veil.node.founding.answers import OperatorAnswers, write_answers
+from veil.node.founding.words import six_words
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 
@@ -52,7 +52,7 @@ async def founded(tmp_path: Path) -> AsyncIterator[Founded]:
 async def test_only_the_heard_words_approve(
     founded: Founded, page: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("veil.node.overview.cluster.CHAIN_WAIT_S", None)
+    monkeypatch.setattr("veil.features.overview.cluster.CHAIN_WAIT_S", None)
     alpha, request, clock = founded["alpha"], await founded.invited("lab"), HandClock()
     await alpha.council.relay(request)
     words = " ".join(six_words(CHARTER, b"", founded.deployment.block, request.digest(founded.terms("lab"))))

@@ -11,7 +11,7 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.permissions import Permission
 from tests.slowness import SLOWDOWN
 from tests.waiting import eventually
-from veil.store.backups.records import rules_name, state_name
+from veil.model.store.backups.records import rules_name, state_name
 
 pytestmark = [
     pytest.mark.e2e,

@@ -15,7 +15,7 @@ from tests.e2e.cluster.permissions import Permission
 from tests.integration.gitops.git_servers import Work
 from tests.integration.gitops.real_programs import KEY, encrypted, needs_programs
 from tests.waiting import eventually
-from veil.runtime.machine.mounts import mounts
+from veil.host.runtime.machine.mounts import mounts
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900), pytest.mark.permitted(Permission.GIT_FOLDERS), needs_programs]
 

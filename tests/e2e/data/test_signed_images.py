@@ -13,7 +13,7 @@ from tests.e2e.manual.sessions import Session
 from tests.integration.signatures.signing import ISSUER, SigningSite, signing_site
 from tests.organisations.pages import DOCS, blocks
 from tests.waiting import eventually
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.permitted(Permission.LOCAL_REGISTRY), pytest.mark.lasting]
 ANN = "ann@example.org"

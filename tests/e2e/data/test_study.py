@@ -13,7 +13,7 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.e2e.cluster.images import manifest_of
 from tests.e2e.cluster.names import HOME, NAMESPACE, SECOND, THIRD
 from tests.waiting import eventually
-from veil.runtime.images.busybox import busybox_layer, write_image
+from veil.host.runtime.images.busybox import busybox_layer, write_image
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600), pytest.mark.own_node]
 

@@ -1,4 +1,4 @@
-# Objects that run. tests/unit/objects/marked/words.py explains the marks. The lender may read words only of `lent`.
+# Objects that run. tests/unit/secrecy/objects/marked/words.py explains the marks. The lender may read words only of `lent`.
 parts:
   - &container
     name: §

@@ -16,12 +16,12 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, new_cluster
 from tests.e2e.cluster.names import KIND
-from veil.chain.contract import Contract
-from veil.chain.endpoints.failover import Endpoints
-from veil.lending.stored import read_terms
-from veil.settings.loading import load_settings
-from veil.settings.node import settings_by_variable
-from veil.wire.policy import read_policy
+from veil.base.settings.loading import load_settings
+from veil.base.settings.node import settings_by_variable
+from veil.cluster.chain.contract import Contract
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.host.lending.stored import read_terms
+from veil.model.wire.policy import read_policy
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.timeout(300)]
 
@@ -40,8 +40,9 @@ REASONS = {
         policy.channel policy.channel_standby registry.channel""",
     "the nodes hide nothing from each other, so they lend whatever is free, unlimited": "lending.share veil/node/offers.py:1",
     "a person watches, so leases, pauses and an autoscaler's looks are short": """
-        VEIL_PRESET veil/settings/node.py:1 veil/dev/settings.py:1 veil/placement/settings.py:1 veil/node/parts/cluster_state.py:1
-        veil/node/scaling/autoscalers.py:1""",
+        VEIL_PRESET veil/base/settings/node.py:1 veil/cli/dev_cluster/settings.py:1 veil/secrecy/placement/settings.py:1
+        veil/node/parts/cluster_state.py:1
+        veil/features/autoscaling/node/autoscalers.py:1""",
     "no owner keeps the rest of the processors, so containers may exceed their node's share": "veil/node/runtimes.py:1",
     "examples publish ports on whichever node they run": """
         VEIL_HOST_PORTS label.veil.dev/host-port.80 label.veil.dev/host-port.443 label.veil.dev/host-port.1024-65535""",

@@ -20,7 +20,7 @@ from tests.e2e.cluster.names import HOME, KIND, SECOND, THIRD
 from tests.e2e.manual.sessions import Session
 from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
-from veil.store.names import object_of
+from veil.model.store.names import object_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.own_node, pytest.mark.lasting, pytest.mark.timeout(600)]
 

@@ -20,15 +20,15 @@ from tests.e2e.cluster.knowledge import Knowledge, client_of
 from tests.e2e.cluster.names import HOME, SECOND, THIRD
 from tests.e2e.cluster.permissions import Permission
 from tests.integration.gitops.git_servers import Work
-from tests.unit.objects.marked.every_field import manifests, resource_of
-from tests.unit.objects.marked.words import WORD, MarkedWords, WordSearch
+from tests.unit.secrecy.objects.marked.every_field import manifests, resource_of
+from tests.unit.secrecy.objects.marked.words import WORD, MarkedWords, WordSearch
 from tests.waiting import blocking_until, eventually
-from veil.access.public_fields import Occasion
+from veil.base.identity import cluster_id
+from veil.base.types import Obj
 from veil.client.kinds import CLAIMS, CONFIGMAPS, INSTANCES, PODS, STATEFULSETS, WORKLOADS
 from veil.errors import Conflict, NotFound
-from veil.identity import cluster_id
-from veil.manifest.schemas import API_VERSION
-from veil.types import Obj
+from veil.model.manifest.schemas import API_VERSION
+from veil.secrecy.access.public_fields import Occasion
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.timeout(400)]
 

@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.total_memory import PRINT_TOTAL
 from tests.waiting import eventually
-from veil.lending.stored import read_terms
+from veil.host.lending.stored import read_terms
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded]
 

@@ -9,7 +9,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import Cluster
 from tests.e2e.cluster.names import HOME, NODES
 from tests.waiting import eventually
-from veil.types import LABEL_BORROWER, rfc3339
+from veil.base.types import LABEL_BORROWER, rfc3339
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded]
 

@@ -27,7 +27,7 @@ ELSEWHERE = {
     "flower": "tests/uses/test_hospitals.py",
     "training": "tests/uses/test_training.py",
     "edge.yaml": "docs/how-to/run-a-node-at-the-edge.md",
-    "keys": "tests/unit/ceremony/test_keyplan.py",
+    "keys": "tests/unit/secrecy/ceremony/test_keyplan.py",
     "pipeline": "tests/programs/test_nextflow.py",
 }
 """Names the test, or the page that a test types. Key plans and Nextflow's own files are no objects of a cluster."""

@@ -11,7 +11,7 @@ from tests.e2e.manual.sessions import Session
 from tests.integration.signatures.signing import signing_site
 from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
-from veil.runtime.images.busybox import build_busybox
+from veil.host.runtime.images.busybox import build_busybox
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.timeout(300), pytest.mark.permitted(Permission.LOCAL_REGISTRY)]
 

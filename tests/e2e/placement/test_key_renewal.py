@@ -15,7 +15,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, restart_node
 from tests.e2e.cluster.rotation import condition, key, own_status
 from tests.waiting import eventually
-from veil.ceremony.unattended.process import COMMAND
+from veil.secrecy.ceremony.unattended.process import COMMAND
 
 pytestmark = [
     pytest.mark.e2e,

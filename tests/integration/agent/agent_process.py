@@ -6,12 +6,12 @@ import sys
 from pathlib import Path
 
 from tests.doubles.disk_key import DISK_KEY
-from veil.agent.agent import Agent, AgentSetup
-from veil.agent.plan.keys import DesiredInstance
-from veil.runtime.process import ProcessRuntime
-from veil.store.journal import Journal
-from veil.types import Generation, ObjectId, ReplicaKey, SystemClock
-from veil.wire.objects import Resources
+from veil.base.types import Generation, ObjectId, ReplicaKey, SystemClock
+from veil.host.agent.agent import Agent, AgentSetup
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.process import ProcessRuntime
+from veil.model.store.journal import Journal
+from veil.model.wire.objects import Resources
 
 
 def desired(number: int, script: str) -> DesiredInstance:

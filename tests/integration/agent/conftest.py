@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from veil.runtime.daemon import PrivateContainerd
+from veil.host.runtime.daemon import PrivateContainerd
 
 
 async def run(private: PrivateContainerd, directory: Path, bound: int, reserved: int) -> None:

@@ -11,23 +11,23 @@ from typing import Any
 
 from tests.doubles.disk_key import DISK_KEY
 from tests.waiting import ENOUGH_S, until
-from veil.agent.agent import Agent, AgentSetup
-from veil.agent.dataset_guard import DatasetGuard
-from veil.agent.machine.consent import Consent
-from veil.agent.network.networks import Networks, networks_in
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.volumes.directories import Volumes
-from veil.agent.volumes.guest_disk import GuestDisk
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.driver import Confinement
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.images.registries import Registries
-from veil.runtime.ports import ContainerState
-from veil.store.journal import Journal
-from veil.types import Figures, Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources
+from veil.base.types import Figures, Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
+from veil.host.agent.agent import Agent, AgentSetup
+from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.network.networks import Networks, networks_in
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.volumes.directories import Volumes
+from veil.host.agent.volumes.guest_disk import GuestDisk
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.registries import Registries
+from veil.host.runtime.ports import ContainerState
+from veil.model.store.journal import Journal
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
 
 PLUGINS = Path("/usr/lib/cni")
 

@@ -13,20 +13,20 @@ import pytest
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.waiting import until
-from veil.agent.machine import evictions
+from veil.base.types import LogOptions
 from veil.errors import NotFound, RuntimeUnavailable
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.mounts import mounts as mounts_of_machine
-from veil.types import LogOptions
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources
+from veil.host.agent.machine import evictions
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.mounts import mounts as mounts_of_machine
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
 
 pytestmark = pytest.mark.runtime
 
 
 async def test_containerds_event_alone_restarts_a_killed_container(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     """A unit test shows in virtual time that the agent does not pause, and bench/orchestrators.py measures the whole."""
-    monkeypatch.setattr("veil.agent.agent.RESYNC_S", 3600.0)  # one resync is due already, and can restart only one of them
+    monkeypatch.setattr("veil.host.agent.agent.RESYNC_S", 3600.0)  # one resync is due already, and can restart only one of them
     wanted = desired(1, 2, 3)
     machine.agent.set_desired(wanted)
     await machine.until(lambda pids: set(pids) == {f"{key.text}-main" for key in wanted})

@@ -13,25 +13,25 @@ import pytest
 
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from tests.waiting import until
-from veil.agent.dataset_guard import DatasetGuard
-from veil.agent.network.firewall import gateway_of
-from veil.agent.network.networks import networks_in
-from veil.agent.plan.keys import DesiredInstance
-from veil.datasets.admission import DatasetAdmission, WorkloadFacts
-from veil.datasets.images import DatasetImages
-from veil.datasets.site import DatasetFiles, DatasetSite
-from veil.identity import Identity
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, SystemClock
+from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.network.firewall import gateway_of
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.datasets.admission import DatasetAdmission, WorkloadFacts
+from veil.host.datasets.images import DatasetImages
+from veil.host.datasets.site import DatasetFiles, DatasetSite
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.registries import Registries
+from veil.host.runtime.machine.mounts import mount_tmpfs, unmount
+from veil.host.services.state import Replica, Service, ServiceBackend, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import issue_ticket
+from veil.host.signatures.verifier import SignatureVerifier
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import object_id
 from veil.node.runtimes import _to_served_instance
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.images.registries import Registries
-from veil.runtime.machine.mounts import mount_tmpfs, unmount
-from veil.services.state import Replica, Service, ServiceBackend, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import issue_ticket
-from veil.signatures.verifier import SignatureVerifier
-from veil.types import ClusterId, SystemClock
-from veil.wire.codec import encode
-from veil.wire.objects import object_id
 
 CLUSTER = ClusterId(b"c" * 32)
 OWNER = "0x" + "ab" * 20

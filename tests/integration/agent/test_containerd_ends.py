@@ -10,12 +10,12 @@ import pytest
 from tests.doubles.disk_key import write_peer_key
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.unit.node.instances.journaled import binding_of
-from veil.agent.plan.keys import DesiredInstance
+from veil.base.processes.child import environment
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
 from veil.node.lock import only_node
-from veil.processes.child import environment
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.runtime
 

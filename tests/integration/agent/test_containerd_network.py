@@ -14,9 +14,9 @@ import pytest
 from tests.doubles.ports import free_port
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from tests.waiting import ENOUGH_S, until
-from veil.agent.network.networks import networks_in
-from veil.agent.plan.network_spec import network_of
-from veil.types import ReplicaKey
+from veil.base.types import ReplicaKey
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.plan.network_spec import network_of
 
 pytestmark = [
     pytest.mark.runtime,
@@ -117,7 +117,7 @@ async def test_nothing_is_left_of_a_network(machine: Machine) -> None:
 @pytest.mark.parametrize("program", ["nft", "no-nft"])
 async def test_a_network_that_was_begun_is_made_anew(machine: Machine, monkeypatch: pytest.MonkeyPatch, program: str) -> None:
     """A node was killed before it wrote down what it had attached, by a link or to the bridge of machines without nftables."""
-    monkeypatch.setattr("veil.runtime.machine.nft.PROGRAM", program)
+    monkeypatch.setattr("veil.host.runtime.machine.nft.PROGRAM", program)
     port = free_port()
     wanted = {key: replace(one, own=True) for key, one in serving(1, port).items()}
     (key,) = wanted
@@ -128,8 +128,8 @@ async def test_a_network_that_was_begun_is_made_anew(machine: Machine, monkeypat
     network = network_of(wanted[key].spec, machine.networks.home(key.text), "shop", ("w1",), own=True)
     assert network is not None
     with monkeypatch.context() as patch:
-        patch.setattr("veil.agent.network.networks._write", killed)
-        patch.setattr("veil.agent.network.networks.Networks._give_up", killed)
+        patch.setattr("veil.host.agent.network.networks._write", killed)
+        patch.setattr("veil.host.agent.network.networks.Networks._give_up", killed)
         with pytest.raises(asyncio.CancelledError):
             await machine.networks.prepare(network)
     (begun,) = (path.name for path in (machine.directory / "networks" / "addresses").rglob("10.*"))

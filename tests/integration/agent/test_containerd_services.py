@@ -10,15 +10,15 @@ import pytest
 
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from tests.waiting import ENOUGH_S
-from veil.agent.network.firewall import Attached, gateway_of
-from veil.agent.network.networks import networks_in
-from veil.identity import Identity
-from veil.services.addresses import POOL
-from veil.services.state import Replica, ServedInstance, Service, ServiceBackend, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import issue_ticket
-from veil.types import ClusterId
-from veil.wire.codec import encode
+from veil.base.identity import Identity
+from veil.base.types import ClusterId
+from veil.host.agent.network.firewall import Attached, gateway_of
+from veil.host.agent.network.networks import networks_in
+from veil.host.services.addresses import POOL
+from veil.host.services.state import Replica, ServedInstance, Service, ServiceBackend, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
 
 CLUSTER = ClusterId(b"c" * 32)
 

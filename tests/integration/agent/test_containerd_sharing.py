@@ -6,12 +6,12 @@ import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.waiting import ENOUGH_S, until
-from veil.agent.plan.keys import PAUSE, container_id
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import ExecSession
-from veil.types import LogOptions, Obj
-from veil.wire.objects import Resources
-from veil.wire.peers.containers import ContainerReport
+from veil.base.types import LogOptions, Obj
+from veil.host.agent.plan.keys import PAUSE, container_id
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import ExecSession
+from veil.model.wire.objects import Resources
+from veil.model.wire.peers.containers import ContainerReport
 
 pytestmark = pytest.mark.runtime
 

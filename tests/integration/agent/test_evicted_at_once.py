@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 
 from tests.waiting import ENOUGH_S
-from veil.agent.containers import Containers
-from veil.agent.grace import Grace
-from veil.agent.plan.keys import container_id, container_labels
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import EXAMPLES_IMAGE
-from veil.runtime.ports import ContainerSpec
-from veil.types import Generation, ObjectId, ReplicaKey
+from veil.base.types import Generation, ObjectId, ReplicaKey
+from veil.host.agent.containers import Containers
+from veil.host.agent.grace import Grace
+from veil.host.agent.plan.keys import container_id, container_labels
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import EXAMPLES_IMAGE
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

@@ -13,12 +13,12 @@ import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.waiting import until
-from veil.agent.machine import evictions
-from veil.agent.plan.keys import DesiredInstance
-from veil.runtime import daemon
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.mounts import mount_tmpfs
+from veil.host.agent.machine import evictions
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime import daemon
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.mounts import mount_tmpfs
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(300)]
 

@@ -16,17 +16,17 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.waiting import blocking_until
-from veil.agent.volumes import guest_claims
-from veil.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
-from veil.agent.volumes.guest_claims import GuestClaims
-from veil.agent.volumes.guest_disk import GuestDisk, check_size, is_lent
-from veil.agent.volumes.made_claims import MadeClaims
+from veil.base.types import NOTHING
 from veil.errors import Conflict
-from veil.runtime.machine import fixed_disk
-from veil.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
-from veil.runtime.machine.mounts import mount_tmpfs, unmount_below
-from veil.runtime.machine.trees import sync_disk
-from veil.types import NOTHING
+from veil.host.agent.volumes import guest_claims
+from veil.host.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
+from veil.host.agent.volumes.guest_claims import GuestClaims
+from veil.host.agent.volumes.guest_disk import GuestDisk, check_size, is_lent
+from veil.host.agent.volumes.made_claims import MadeClaims
+from veil.host.runtime.machine import fixed_disk
+from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
+from veil.host.runtime.machine.mounts import mount_tmpfs, unmount_below
+from veil.host.runtime.machine.trees import sync_disk
 
 pytestmark = [
     pytest.mark.runtime,

@@ -11,13 +11,13 @@ from uuid import uuid4
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from veil.agent.plan.keys import DesiredInstance, container_id
+from veil.base.types import NOTHING
+from veil.host.agent.plan.keys import DesiredInstance, container_id
+from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
+from veil.host.runtime.machine.mounts import unmount_below
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
 from veil.node.conditions.guest_disk import guest_disk_verdict
-from veil.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
-from veil.runtime.machine.mounts import unmount_below
-from veil.types import NOTHING
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources
 
 pytestmark = [
     pytest.mark.runtime,

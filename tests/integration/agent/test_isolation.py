@@ -33,18 +33,18 @@ from tests.integration.agent.company import (
 )
 from tests.seeds import SEED
 from tests.waiting import ENOUGH_S
-from veil.agent.network.networks import Networks, bridge_name, networks_in
-from veil.agent.network.own_block import OwnBlock
-from veil.agent.plan.network_spec import Network
+from veil.base.settings.values import destinations
+from veil.cluster.mesh.interfaces import machine_addresses
 from veil.errors import NotFound
-from veil.manifest.validation.validate import read
-from veil.mesh.interfaces import machine_addresses
-from veil.runtime.machine.cni import ADDRESSES
-from veil.runtime.ports import PortMapping
-from veil.services.addresses import NAMES_PORT
-from veil.services.policies import FREE, Policies
-from veil.services.state import SiteLimit
-from veil.settings.values import destinations
+from veil.host.agent.network.networks import Networks, bridge_name, networks_in
+from veil.host.agent.network.own_block import OwnBlock
+from veil.host.agent.plan.network_spec import Network
+from veil.host.runtime.machine.cni import ADDRESSES
+from veil.host.runtime.ports import PortMapping
+from veil.host.services.addresses import NAMES_PORT
+from veil.host.services.policies import FREE, Policies
+from veil.host.services.state import SiteLimit
+from veil.model.manifest.validation.validate import read
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET = IPv4Network("10.88.0.0/24")
@@ -256,7 +256,7 @@ async def test_who_is_still_on_the_bridge_finds_its_neighbours_and_they_find_it(
 ) -> None:
     """As after an update. It reaches what the machine reaches, and no other namespace's links."""
     node = Node(tmp_path / "networks", lan)
-    monkeypatch.setattr("veil.runtime.machine.nft.PROGRAM", "no-such-program")
+    monkeypatch.setattr("veil.host.runtime.machine.nft.PROGRAM", "no-such-program")
     old = await node.attach("a", "old", PortMapping(host_port=PORT, container_port=80), own=True)
     with pytest.raises(NotFound, match="nft"):
         await node.attach("b", "strange")

@@ -23,8 +23,8 @@ import pytest
 
 from tests.integration.agent.containerd_machine import connect, desired, networks_of, node_of
 from tests.seeds import SEED
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]
 

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from tests.integration.agent.company import Company, at, company, reach, run
-from veil.agent.network.networks import LINKED, RECORD, Networks, bridge_name, networks_in
-from veil.agent.plan.network_spec import HOSTS, NAMESPACE, Network
 from veil.errors import ContainerFailed
-from veil.runtime.machine.netns import make_namespace
-from veil.runtime.machine.nft import FirewallTable, Removals
+from veil.host.agent.network.networks import LINKED, RECORD, Networks, bridge_name, networks_in
+from veil.host.agent.plan.network_spec import HOSTS, NAMESPACE, Network
+from veil.host.runtime.machine.netns import make_namespace
+from veil.host.runtime.machine.nft import FirewallTable, Removals
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET = IPv4Network("10.88.0.0/24")

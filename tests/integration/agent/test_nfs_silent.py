@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from veil.agent.volumes import nfs
 from veil.errors import NotFound
-from veil.runtime.machine.mounts import mount, unmount
+from veil.host.agent.volumes import nfs
+from veil.host.runtime.machine.mounts import mount, unmount
 
 
 def test_a_silent_file_system_is_noticed_in_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 READ = """
 import dataclasses, json
-from veil.agent.machine.nvml import NvmlAway, read_nvml
+from veil.host.agent.machine.nvml import NvmlAway, read_nvml
 try:
     print(json.dumps([dataclasses.asdict(gpu) for gpu in read_nvml()]))
 except NvmlAway as error:

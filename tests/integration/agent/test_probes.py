@@ -9,9 +9,9 @@ import grpc
 import pytest
 from aiohttp import web
 
-from veil.agent.plan.probes import GrpcAction, HttpAction, TcpAction
-from veil.agent.probing.probe_calls import ProbeCalls
-from veil.runtime.machine.netns import tcp_socket
+from veil.host.agent.plan.probes import GrpcAction, HttpAction, TcpAction
+from veil.host.agent.probing.probe_calls import ProbeCalls
+from veil.host.runtime.machine.netns import tcp_socket
 
 pytestmark = pytest.mark.runtime
 

@@ -15,11 +15,11 @@ import pytest
 from tests.doubles.disk_key import DISK_KEY
 from tests.integration.agent import agent_process
 from tests.waiting import ENOUGH_S, until
-from veil.agent.agent import Agent, AgentSetup
-from veil.runtime.ports import Container, ContainerState
-from veil.runtime.process import ProcessRuntime
-from veil.store.journal import Journal
-from veil.types import LogOptions, SystemClock
+from veil.base.types import LogOptions, SystemClock
+from veil.host.agent.agent import Agent, AgentSetup
+from veil.host.runtime.ports import Container, ContainerState
+from veil.host.runtime.process import ProcessRuntime
+from veil.model.store.journal import Journal
 
 FOREVER = "echo here; exec sleep 1000"
 
@@ -90,7 +90,7 @@ def runs(count: int) -> Callable[[list[Container]], bool]:
 
 
 async def test_the_runtimes_event_alone_restarts_a_killed_container(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.agent.agent.RESYNC_S", 3600.0)
+    monkeypatch.setattr("veil.host.agent.agent.RESYNC_S", 3600.0)
     agent = await machine.start()
     agent.set_desired({wanted.key: wanted for wanted in (agent_process.desired(number, FOREVER) for number in range(3))})
     await machine.until(runs(3), ENOUGH_S)

@@ -15,18 +15,18 @@ import pytest
 from click.testing import Result
 
 from tests.integration.agent.containerd_machine import Machine, desired, subnet_of
-from tests.unit.node_reset.commands import make_node, reset
+from tests.unit.cli.node_reset.commands import make_node, reset
 from tests.waiting import until
-from veil.agent.network.isolation import OWN_PORTS
-from veil.agent.network.networks import bridge_name
-from veil.agent.plan.keys import DesiredInstance
-from veil.node_reset import machine as removal
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.forwarding import let_pass
-from veil.runtime.machine.leftovers import cgroup_roots
-from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount, unmount_below
-from veil.types import NOTHING
+from veil.base.types import NOTHING
+from veil.cli.node_reset import machine as removal
+from veil.host.agent.network.isolation import OWN_PORTS
+from veil.host.agent.network.networks import bridge_name
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.forwarding import let_pass
+from veil.host.runtime.machine.leftovers import cgroup_roots
+from veil.host.runtime.machine.mounts import bind, mount_tmpfs, unmount, unmount_below
 
 pytestmark = pytest.mark.runtime
 

@@ -10,10 +10,10 @@ import pytest
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.integration.held import HELD_DEADLINE_S, held
 from tests.waiting import ENOUGH_S, until
-from veil.agent.backoff import after_failure
-from veil.agent.machine import image_pulls
-from veil.runtime.containerd.connection import ContainerdConnection, unreachable
-from veil.runtime.containerd.tasks import Tasks
+from veil.host.agent.backoff import after_failure
+from veil.host.agent.machine import image_pulls
+from veil.host.runtime.containerd.connection import ContainerdConnection, unreachable
+from veil.host.runtime.containerd.tasks import Tasks
 
 pytestmark = pytest.mark.runtime
 

@@ -19,10 +19,10 @@ import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.seeds import SEED
-from veil.agent.plan.keys import container_id
+from veil.base.types import ReplicaKey
 from veil.errors import VeilError
-from veil.runtime.machine.detached import ProcessId
-from veil.types import ReplicaKey
+from veil.host.agent.plan.keys import container_id
+from veil.host.runtime.machine.detached import ProcessId
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]
 

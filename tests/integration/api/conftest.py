@@ -13,8 +13,8 @@ from tests.doubles.api import FakeNode
 from tests.waiting import ENOUGH_S
 from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ensure_certificates, server_context
+from veil.base.types import SystemClock
 from veil.client.kubeconfig import KubeConfig, write
-from veil.types import SystemClock
 
 
 class Ran(NamedTuple):

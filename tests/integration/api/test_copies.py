@@ -13,10 +13,10 @@ import pytest
 
 from tests.doubles.api import FakeNode, an_instance
 from tests.seeds import seed_or
+from veil.base.types import Obj
 from veil.cli.main import run
 from veil.errors import ContainerFailed
-from veil.runtime.ports import ExecSession
-from veil.types import Obj
+from veil.host.runtime.ports import ExecSession
 
 Run = Callable[..., Awaitable[Any]]
 SEED = seed_or(7)

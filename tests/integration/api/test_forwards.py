@@ -13,10 +13,10 @@ import pytest
 
 from tests.doubles.api import FakeNode, an_instance
 from tests.waiting import ENOUGH_S
-from veil.agent.network.connections import connect
-from veil.runtime.machine.netns import tcp_socket
-from veil.runtime.ports import ExecSession
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.agent.network.connections import connect
+from veil.host.runtime.machine.netns import tcp_socket
+from veil.host.runtime.ports import ExecSession
 
 LARGE = bytes(range(256)) * 8000
 

@@ -14,9 +14,9 @@ import yaml
 from tests.doubles.api import FakeNode, an_instance
 from tests.doubles.roles import a_binding, a_role, a_rule, asking
 from tests.unit.docs.proofs import ROOT
-from veil.objects import revisions
-from veil.rollout.status import workload_status
-from veil.types import rfc3339
+from veil.base.types import rfc3339
+from veil.model.rollout.status import workload_status
+from veil.secrecy.objects import revisions
 
 HELM = shutil.which("helm") or shutil.which("helm", path=str(ROOT / ".setup" / "clients" / "helm" / "bin"))
 

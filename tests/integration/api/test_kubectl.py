@@ -15,17 +15,17 @@ from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_inst
 from tests.doubles.calls import calls
 from tests.doubles.lending import a_guest
 from tests.waiting import until
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import SystemClock
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
-from veil.identity import Identity, peer_id_text
-from veil.manifest.claims import own_address
-from veil.manifest.kubernetes.cronjobs import workload_for
+from veil.model.manifest.claims import own_address
+from veil.model.manifest.kubernetes.cronjobs import workload_for
+from veil.model.rollout.instance import new_instance
+from veil.model.wire.steering import place_of
 from veil.node.instances.events import InstanceEvents
-from veil.objects import revisions
-from veil.objects.canonical import Admitted
-from veil.objects.claims.of_replicas import new_claim
-from veil.rollout.instance import new_instance
-from veil.types import SystemClock
-from veil.wire.steering import place_of
+from veil.secrecy.objects import revisions
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.claims.of_replicas import new_claim
 
 Run = Callable[..., Awaitable[Any]]
 

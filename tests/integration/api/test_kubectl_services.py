@@ -6,7 +6,7 @@ from typing import Any
 import yaml
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.services.addresses import usual
+from veil.host.services.addresses import usual
 
 Run = Callable[..., Awaitable[Any]]
 

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from tests.integration.backups.repositories import WrittenRepository
-from veil.backups.checked_claims import CHECKED, LocalClaim
-from veil.backups.engine import BackupEngine
-from veil.backups.failures import BackupFailed
-from veil.backups.repositories import ClaimRepository, claim_password, claim_secret, parse_repository
-from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
-from veil.settings.groups import BackupSettings
+from veil.base.settings.groups import BackupSettings
+from veil.features.backups.restic.checked_claims import CHECKED, LocalClaim
+from veil.features.backups.restic.engine import BackupEngine
+from veil.features.backups.restic.failures import BackupFailed
+from veil.features.backups.restic.repositories import ClaimRepository, claim_password, claim_secret, parse_repository
+from veil.features.backups.restic.snapshots import MadeBackup, RestoredBackup, StoredBackup
 
 TOOLS = Path(__file__).parents[3] / ".setup"
 KEY = "the key of the namespace shop"

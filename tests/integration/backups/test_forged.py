@@ -5,7 +5,7 @@ import os
 import subprocess
 
 from tests.integration.backups.claims import CopiedClaim, described, fails
-from veil.backups.failures import BackupFailed
+from veil.features.backups.restic.failures import BackupFailed
 
 
 async def test_a_link_leads_nowhere(claim: CopiedClaim) -> None:

@@ -14,7 +14,7 @@ import pytest
 
 from tests.integration.backups.claims import CopiedClaim, described, fails
 from tests.integration.backups.servers import LOGIN, MINIO, s3_server, sftp_server
-from veil.backups.failures import BackupFailed
+from veil.features.backups.restic.failures import BackupFailed
 
 NAME = "s3.example.test"
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]

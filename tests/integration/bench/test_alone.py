@@ -3,7 +3,7 @@
 import pytest
 
 from tests.integration.bench.short_runs import ALONE, run
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 WITH_CONTAINERS = ("bench.crowd", "bench.runtime", "bench.runtime.guest_start", "bench.runtime.interrupted_calls")
 

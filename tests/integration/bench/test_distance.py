@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 from bench.scale.distance import relays
-from veil.mesh.addresses import parse_place
+from veil.cluster.mesh.addresses import parse_place
 
 ROUND_TRIP_S = 0.05
 

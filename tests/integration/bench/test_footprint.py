@@ -6,9 +6,9 @@ import sys
 from pathlib import Path
 
 from bench.footprint import CARRIER, all_processes_of, footprints, processes_of
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.types import ClusterId
+from veil.base.identity import Identity
+from veil.base.types import ClusterId
+from veil.cluster.mesh.client import LibP2PMesh
 
 MESHD_MAX_MB = 70
 """One holds 60; with all of libp2p it would be 79."""

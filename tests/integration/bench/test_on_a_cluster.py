@@ -10,8 +10,8 @@ from bench.rounds import Cluster
 from bench.scale.cluster import ScaleCluster
 from bench.scale.steps import Trial
 from tests.integration.bench.short_runs import ON_A_CLUSTER, run
-from veil.dev.layout import Layout
-from veil.runtime.daemon import why_unavailable
+from veil.cli.dev_cluster.layout import Layout
+from veil.host.runtime.daemon import why_unavailable
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

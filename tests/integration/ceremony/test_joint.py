@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from nacl.public import PrivateKey, SealedBox
 
-from tests.unit.ceremony.joint.world import (
+from tests.unit.secrecy.ceremony.joint.world import (
     ACTING,
     CLUSTER,
     IDENTITIES,
@@ -16,24 +16,24 @@ from tests.unit.ceremony.joint.world import (
     assert_forgotten,
     assert_names,
 )
-from veil.ceremony.committee import PROBE_RESULTS, Committee
-from veil.ceremony.dealing import Dealt
-from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.joint.failures import DealerCheated
-from veil.ceremony.joint.holding import JointRequest, hold_jointly
-from veil.ceremony.joint.mathematics import JointMathematics, RunPlayer
-from veil.ceremony.keyplan import KeyPlan
-from veil.ceremony.publication import material_digests, material_of
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.decryption.keyshare import from_pieces
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.joint.run import DealerRun
-from veil.fhe.keys.known_answer import known_answer, right_bits
-from veil.types import Digest, Epoch, Secret
-from veil.wire.codec import decode
-from veil.wire.dealers import ShareBoxes, TwinKeyEpoch, check_dealers
-from veil.wire.nodes import SealingReport
+from veil.base.types import Digest, Epoch, Secret
+from veil.model.wire.codec import decode
+from veil.model.wire.dealers import ShareBoxes, TwinKeyEpoch, check_dealers
+from veil.model.wire.nodes import SealingReport
+from veil.secrecy.ceremony.committee import PROBE_RESULTS, Committee
+from veil.secrecy.ceremony.dealing import Dealt
+from veil.secrecy.ceremony.epoch_files import load_epoch
+from veil.secrecy.ceremony.joint.failures import DealerCheated
+from veil.secrecy.ceremony.joint.holding import JointRequest, hold_jointly
+from veil.secrecy.ceremony.joint.mathematics import JointMathematics, RunPlayer
+from veil.secrecy.ceremony.keyplan import KeyPlan
+from veil.secrecy.ceremony.publication import material_digests, material_of
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.decryption.keyshare import from_pieces
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.joint.run import DealerRun
+from veil.secrecy.fhe.keys.known_answer import known_answer, right_bits
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(900)]
 

@@ -8,24 +8,24 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.ceremony.joint.world import CLUSTER, ToyChain
 from tests.unit.node.renewal.cluster import IDENTITIES, facts_of
-from veil.ceremony.committee import sign_report
-from veil.ceremony.sealing_keys import SealingKeys
-from veil.ceremony.unattended import process
-from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
+from tests.unit.secrecy.ceremony.joint.world import CLUSTER, ToyChain
+from veil.base.types import Digest, Epoch
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import ChainUnavailable
-from veil.mesh.blobs import BlobStore
+from veil.model.wire.codec import sha256
+from veil.model.wire.dealers import decode_epoch
 from veil.node.renewal.plan import next_plan
-from veil.types import Digest, Epoch
-from veil.wire.codec import sha256
-from veil.wire.dealers import decode_epoch
+from veil.secrecy.ceremony.committee import sign_report
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
+from veil.secrecy.ceremony.unattended import process
+from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome
 
 pytestmark = pytest.mark.fhe
 
 ASKING = """
 import asyncio, sys
-from veil.ceremony.unattended.dealer_child import NodePipes, ChainUnavailable, child
+from veil.secrecy.ceremony.unattended.dealer_child import NodePipes, ChainUnavailable, child
 incoming, outgoing = child.take_pipes()
 incoming.readline()
 node = NodePipes(incoming, outgoing)

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from tests.integration.chain.deployed import Deployed, deployed_on
-from veil.chain.devchain import DevChain
+from veil.cluster.chain.devchain import DevChain
 
 STATES = 600
 """Of how many blocks anvil keeps the state: more than any test goes back."""

@@ -6,13 +6,13 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from veil.chain.administration import TURN_S
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints.rpc import Header, Rpc
-from veil.chain.events.pace import PollIntervals
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.transactions.signer import LocalSigner
-from veil.types import Address
+from veil.base.types import Address
+from veil.cluster.chain.administration import TURN_S
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints.rpc import Header, Rpc
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 MINED_AT_ONCE = 50
 

@@ -4,9 +4,9 @@ import asyncio
 from collections.abc import Iterator
 from typing import Any
 
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints.rpc import Header
-from veil.chain.events.informer import MEASURED_BLOCKS
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints.rpc import Header
+from veil.cluster.chain.events.informer import MEASURED_BLOCKS
 
 
 class ReaderTime:

@@ -9,17 +9,17 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.liar import liar
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints import rpc
-from veil.chain.endpoints.failover import HEAD_CALL
-from veil.chain.events import informer
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
-from veil.chain.transactions import sending
-from veil.chain.transactions.signer import LocalSigner
-from veil.types import Generation
-from veil.wire.objects import object_id
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints import rpc
+from veil.cluster.chain.endpoints.failover import HEAD_CALL
+from veil.cluster.chain.events import informer
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
+from veil.cluster.chain.transactions import sending
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 SENDERS = 3

@@ -15,17 +15,17 @@ from aiohttp.test_utils import TestServer
 from tests.integration.chain.clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
 from tests.waiting import until
-from veil.chain import contract
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints import finality
-from veil.chain.events import new_heads
-from veil.chain.events.history import read_registry
-from veil.chain.events.pace import PollPace
-from veil.chain.images import image_list_digest
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, ObjectApplied
+from veil.base.types import Digest, Generation, PeerId
+from veil.cluster.chain import contract
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints import finality
+from veil.cluster.chain.events import new_heads
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.events.pace import PollPace
+from veil.cluster.chain.images import image_list_digest
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, ObjectApplied
 from veil.errors import NotFound
-from veil.types import Digest, Generation, PeerId
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 BLOCK_S = 12
@@ -219,7 +219,7 @@ async def test_an_image_list_is_found_behind_any_limit(deployed: Any) -> None:
 async def test_following_and_a_nodes_routine_need_no_web3(deployed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """A node that loaded it for one of these would hold it for as long as it runs."""
     monkeypatch.delattr(contract, "_start_import")
-    monkeypatch.setitem(sys.modules, "veil.chain.provider", None)
+    monkeypatch.setitem(sys.modules, "veil.cluster.chain.provider", None)
     chain = await deployed.client()
     (await read_registry(chain)).close()
     assert (await chain.head()).rv > 0

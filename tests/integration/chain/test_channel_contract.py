@@ -6,12 +6,12 @@ import pytest
 
 from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.conformance.setting import join
-from veil.channel.contract import EARLIER_RELEASES, Anchor, ChannelContract, channel_creation, check_channel
-from veil.channel.forks import UpdateReceipt
-from veil.channel.signatures import ChannelSignatures
+from veil.base.types import Address, Digest
+from veil.cluster.channel.contract import EARLIER_RELEASES, Anchor, ChannelContract, channel_creation, check_channel
+from veil.cluster.channel.forks import UpdateReceipt
+from veil.cluster.channel.signatures import ChannelSignatures
 from veil.errors import ConfigInvalid, Conflict, InvalidInput, Refused, Untrusted
-from veil.types import Address, Digest
-from veil.wire.channel import Update
+from veil.model.wire.channel import Update
 
 pytestmark = pytest.mark.chain
 

@@ -10,22 +10,22 @@ from typing import Any
 import pytest
 
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.chain.client import RegistryChain
-from veil.chain.events.projector import follow
-from veil.chain.records import Right
-from veil.chain.standstill import Standstill
-from veil.channel.channel import Channel, ChannelChain
-from veil.channel.contract import ChannelContract, channel_creation
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
-from veil.store.projection import Projection
-from veil.types import Address, Generation, ObjectId, SystemClock
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo, prove_possession
-from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
-from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed
-from veil.wire.released.node_info import NodeInfoV3
-from veil.wire.signed import sign
+from veil.base.identity import Identity
+from veil.base.types import Address, Generation, ObjectId, SystemClock
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.events.projector import follow
+from veil.cluster.chain.records import Right
+from veil.cluster.chain.standstill import Standstill
+from veil.cluster.channel.channel import Channel, ChannelChain
+from veil.cluster.channel.contract import ChannelContract, channel_creation
+from veil.cluster.mesh.ports import PeerState
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import NodeInfo, prove_possession
+from veil.model.wire.objects import KINDS, Envelope, encode_envelope, object_id
+from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy, changed
+from veil.model.wire.released.node_info import NodeInfoV3
+from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain
 WORKLOAD = KINDS["Workload"]
@@ -128,8 +128,8 @@ async def test_objects_count_ahead_of_the_registry_and_go_back_to_it(nodes: list
 
 
 async def test_the_ends_of_ledgers_are_anchored(nodes: list[Node], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.channel.anchoring.PERIOD_S", 0.0)
-    monkeypatch.setattr("veil.channel.anchoring.TURN_S", 0.0)
+    monkeypatch.setattr("veil.cluster.channel.anchoring.PERIOD_S", 0.0)
+    monkeypatch.setattr("veil.cluster.channel.anchoring.TURN_S", 0.0)
     await nodes[0].apply(WEB, 3)
     await nodes[0].channel.anchoring.sync()
     contract = ChannelContract(nodes[1].chain, nodes[0].channel.address)

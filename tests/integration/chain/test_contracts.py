@@ -11,9 +11,9 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 from eth_utils.abi import get_abi_input_types
 
-from veil.chain import artifacts
-from veil.chain.endpoints.rpc import RpcRefused
-from veil.chain.governance.time_to_leave import DELAY_S
+from veil.cluster.chain import artifacts
+from veil.cluster.chain.endpoints.rpc import RpcRefused
+from veil.cluster.chain.governance.time_to_leave import DELAY_S
 
 pytestmark = pytest.mark.chain
 CONTRACTS = Path(__file__).parents[3] / "contracts"

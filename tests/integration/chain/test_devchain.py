@@ -12,16 +12,16 @@ from pathlib import Path
 import pytest
 
 from tests.waiting import ENOUGH_S, until
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.events.pace import PollIntervals
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Generation, Secret
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ConfigInvalid
-from veil.types import Generation, Secret
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 

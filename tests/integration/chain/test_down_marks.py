@@ -10,17 +10,17 @@ import pytest
 
 from tests import waiting
 from tests.doubles.mesh.network import FakeNetwork
-from veil.chain.events.projector import follow
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
+from veil.base.identity import Identity
+from veil.base.types import SystemClock, SystemRandom
+from veil.cluster.chain.events.projector import follow
+from veil.cluster.mesh.ports import PeerState
+from veil.model.store.projection import Projection
+from veil.model.wire.nodes import prove_possession
 from veil.node.peers.down_marks import DownMarks
 from veil.node.view import NodeView
-from veil.placement.liveness import MeshLiveness
-from veil.placement.local import Local
-from veil.placement.settings import DEV
-from veil.store.projection import Projection
-from veil.types import SystemClock, SystemRandom
-from veil.wire.nodes import prove_possession
+from veil.secrecy.placement.liveness import MeshLiveness
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.settings import DEV
 
 pytestmark = pytest.mark.chain
 

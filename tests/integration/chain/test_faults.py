@@ -9,15 +9,16 @@ import pytest
 
 from tests.integration.chain.liar import liar
 from tests.waiting import ENOUGH_S
-from veil.chain.client import RegistryChain
-from veil.chain.contract import Contract
-from veil.chain.endpoints import rpc
-from veil.chain.endpoints.rpc import LogEntry
-from veil.chain.events import logs, ranges
-from veil.chain.events.pace import PollIntervals
-from veil.chain.governance import upgrades
-from veil.chain.governance.disputes import read_disputes
-from veil.chain.ports import (
+from veil.base.types import Address, Digest, Generation, PeerId
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.contract import Contract
+from veil.cluster.chain.endpoints import rpc
+from veil.cluster.chain.endpoints.rpc import LogEntry
+from veil.cluster.chain.events import logs, ranges
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.governance import upgrades
+from veil.cluster.chain.governance.disputes import read_disputes
+from veil.cluster.chain.ports import (
     EMPTY_HEAD,
     BlockEvents,
     Finality,
@@ -28,10 +29,9 @@ from veil.chain.ports import (
     RoleChanged,
     Rollback,
 )
-from veil.chain.transactions.signer import LocalSigner
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, Conflict, Forbidden, HeadMismatch, Refused
-from veil.types import Address, Digest, Generation, PeerId
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 SPACE = object_id("default", "")

@@ -10,14 +10,14 @@ import pytest
 
 from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.deployed import Deployed
-from veil.chain.client import RegistryChain
-from veil.chain.events.first_block import REQUESTS_MAX, check_first_block
-from veil.chain.events.history import read_registry
-from veil.chain.events.pace import PollIntervals
+from veil.base.settings.loading import write_settings
 from veil.cli.diagnosis import local_checks
 from veil.cli.diagnosis.node_checks import Level
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.events.first_block import REQUESTS_MAX, check_first_block
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.events.pace import PollIntervals
 from veil.errors import ConfigInvalid
-from veil.settings.loading import write_settings
 
 pytestmark = pytest.mark.chain
 NO_OLD_STATES = replace(next(profile for profile in PROFILES if profile.name == "geth"), range_max=10, states=1)

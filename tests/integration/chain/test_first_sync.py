@@ -10,10 +10,10 @@ import pytest
 from tests.integration.chain.clients import PROFILES, Endpoint, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
 from tests.waiting import ENOUGH_S, until
-from veil.chain.client import RegistryChain
-from veil.chain.ports import EMPTY_HEAD, BlockEvents
-from veil.types import Generation
-from veil.wire.objects import object_id
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 RANGE = 20

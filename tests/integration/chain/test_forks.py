@@ -11,16 +11,16 @@ import pytest
 from tests.doubles.ports import free_port
 from tests.integration.chain.liar import Answer, liar
 from tests.waiting import ENOUGH_S
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import find_anvil
-from veil.chain.endpoints.rpc import LATEST_TRIES_MAX, Rpc
-from veil.chain.governance.deploy import BLOCK_GAS_MIN, Governance, check_chain, deploy_governed, sending
-from veil.chain.governance.upgrades import status
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import find_anvil
+from veil.cluster.chain.endpoints.rpc import LATEST_TRIES_MAX, Rpc
+from veil.cluster.chain.governance.deploy import BLOCK_GAS_MIN, Governance, check_chain, deploy_governed, sending
+from veil.cluster.chain.governance.upgrades import status
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid
-from veil.types import Generation
-from veil.wire.objects import object_id
-from veil.wire.policy import read_policy
+from veil.model.wire.objects import object_id
+from veil.model.wire.policy import read_policy
 
 pytestmark = pytest.mark.chain
 

@@ -1,25 +1,25 @@
 """On a real registry: readers give a node an account's rights, and a namespace an account's privileges, only by its own word.
 
-Released registries ask no account: tests/unit/chain/events has the readers' side of those.
+Released registries ask no account: tests/unit/cluster/chain/events has the readers' side of those.
 """
 
 import pytest
 
 from tests.integration.chain.deployed import Deployed
-from veil.access.access import Access
-from veil.access.table import Party
-from veil.chain.client import RegistryChain
-from veil.chain.events.history import read_registry
-from veil.chain.records import role_address, role_id
-from veil.channel.authority import Authority
+from veil.base.identity import Identity
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.records import role_address, role_id
+from veil.cluster.channel.authority import Authority
 from veil.errors import Conflict
-from veil.identity import Identity
-from veil.types import Generation
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo, prove_possession
-from veil.wire.objects import KINDS, object_id
-from veil.wire.released.node_info import NodeInfoV3
-from veil.wire.signed import sign
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import NodeInfo, prove_possession
+from veil.model.wire.objects import KINDS, object_id
+from veil.model.wire.released.node_info import NodeInfoV3
+from veil.model.wire.signed import sign
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.table import Party
 
 pytestmark = pytest.mark.chain
 SPACE = object_id("team", "")

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.waiting import until
-from veil.chain import devchain
-from veil.chain.devchain import PORTS, DevChain
-from veil.chain.endpoints.rpc import Rpc
+from veil.cluster.chain import devchain
+from veil.cluster.chain.devchain import PORTS, DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ConfigInvalid
 
 pytestmark = pytest.mark.chain

@@ -10,15 +10,15 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.waiting import ENOUGH_S, until
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions.fees import FEE_STEP
-from veil.chain.transactions.replacements import REPLACEMENTS_MAX
-from veil.chain.transactions.sender import Sender
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.transactions.fees import FEE_STEP
+from veil.cluster.chain.transactions.replacements import REPLACEMENTS_MAX
+from veil.cluster.chain.transactions.sender import Sender
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import DeadlineExceeded, Refused
-from veil.types import Address
 
 pytestmark = pytest.mark.chain
 NOBODY = Address("0x" + "22" * 20)

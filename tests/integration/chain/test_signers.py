@@ -15,17 +15,17 @@ from eth_account.messages import encode_typed_data
 from tests.doubles.keystores import save_keystore
 from tests.doubles.ports import free_port
 from tests.waiting import ENOUGH_S
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import find_anvil
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.governance.deploy import deploy_registry
-from veil.chain.signed_messages import mark_down_message, signer_of
-from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
-from veil.chain.transactions.remote_signer import RemoteSigner
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address, Generation, PeerId, Secret
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import find_anvil
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.governance.deploy import deploy_registry
+from veil.cluster.chain.signed_messages import mark_down_message, signer_of
+from veil.cluster.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
+from veil.cluster.chain.transactions.remote_signer import RemoteSigner
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, Forbidden, SignatureInvalid
-from veil.types import Address, Generation, PeerId, Secret
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 NOBODY = Address("0x" + "22" * 20)

@@ -17,15 +17,15 @@ import pytest
 
 from tests.integration.chain.liar import liar
 from tests.waiting import ENOUGH_S
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints.rpc import RpcRefused
-from veil.chain.events import ranges
-from veil.chain.events.history import read_registry
-from veil.chain.events.projector import follow
+from veil.base.types import Digest, Generation, PeerId, Shard
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints.rpc import RpcRefused
+from veil.cluster.chain.events import ranges
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.events.projector import follow
 from veil.errors import DeadlineExceeded, Refused, VeilError
-from veil.store.projection import Projection
-from veil.types import Digest, Generation, PeerId, Shard
-from veil.wire.objects import object_id
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 SEEDS = [int(text) for text in os.environ.get("STORM_SEEDS", "1,2,3").split(",")]

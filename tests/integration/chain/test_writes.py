@@ -14,14 +14,14 @@ from hexbytes import HexBytes
 from tests.integration.chain.clients import PROFILES, Profile, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
 from tests.waiting import until
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions import sending
-from veil.chain.transactions.sender import Sender
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.transactions import sending
+from veil.cluster.chain.transactions.sender import Sender
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, Refused
-from veil.types import Address
 
 pytestmark = pytest.mark.chain
 NOBODY = Address("0x" + "22" * 20)

@@ -8,10 +8,10 @@ import pytest
 from eth_account import Account
 
 from tests.integration.cli.registry_place import DELAY_S, Place
-from veil.chain.devchain import DevChain
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity, peer_id_text
-from veil.settings.loading import write_settings
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 
 @pytest.fixture

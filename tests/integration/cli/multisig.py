@@ -10,10 +10,10 @@ from eth_abi.abi import encode as abi_encode
 from eth_account.messages import encode_defunct
 from web3 import Web3
 
-from veil.chain.governance.deploy import sending
-from veil.chain.governance.unsigned import checksum
-from veil.chain.transactions.signer import LocalSigner
-from veil.types import Address
+from veil.base.types import Address
+from veil.cluster.chain.governance.deploy import sending
+from veil.cluster.chain.governance.unsigned import checksum
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 HERE = Path(__file__).parent
 SOLC = HERE.parents[2] / "contracts" / "node_modules" / ".bin" / "solcjs"

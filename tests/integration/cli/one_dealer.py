@@ -4,11 +4,11 @@ from dataclasses import replace
 
 from tests.integration.cli.registry_place import Place
 from tests.unit.node.epochs.published import MATERIAL, others, sealed_to
-from veil.ceremony.epoch_files import save_epoch
-from veil.ceremony.publication import publication
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.keys.ceremony import CeremonyResult
-from veil.types import Epoch, PeerId
+from veil.base.types import Epoch, PeerId
+from veil.secrecy.ceremony.epoch_files import save_epoch
+from veil.secrecy.ceremony.publication import publication
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult
 
 
 def dealt(place: Place, number: int, *, sealed: bool, member: PeerId | None = None) -> str:

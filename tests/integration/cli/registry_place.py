@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from tests.unit.cli.invocation import Ran
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions.keystore import open_signer
-from veil.chain.transactions.signer import LocalSigner, Signer
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address
 from veil.cli.main import run
-from veil.settings.loading import load_settings
-from veil.types import Address
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.transactions.keystore import open_signer
+from veil.cluster.chain.transactions.signer import LocalSigner, Signer
 
 DELAY_S = 3600
 """Of its timelock."""

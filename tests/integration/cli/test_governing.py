@@ -7,12 +7,12 @@ import pytest
 
 from tests.integration.chain.liar import Answer, liar
 from tests.integration.cli.registry_place import DELAY_S, Place
-from veil.chain.contract import calldata
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.governance.deploy import deploy_registry, sending, timelock_creation
-from veil.chain.governance.timelock import NONE
-from veil.chain.records import role_id
-from veil.settings.loading import load_settings, write_settings
+from veil.base.settings.loading import load_settings, write_settings
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.governance.deploy import deploy_registry, sending, timelock_creation
+from veil.cluster.chain.governance.timelock import NONE
+from veil.cluster.chain.records import role_id
 
 pytestmark = pytest.mark.chain
 
@@ -104,7 +104,7 @@ async def test_a_timelock_may_be_older_than_its_registry(place: Place, monkeypat
         await sender.send(timelock, call)
     rpc = Rpc(place.chain.rpc_url)
     await rpc.find(object, "anvil_mine", hex(50))
-    monkeypatch.setattr("veil.chain.governance.timelock_events.RANGE_MAX_BLOCKS", 10)
+    monkeypatch.setattr("veil.cluster.chain.governance.timelock_events.RANGE_MAX_BLOCKS", 10)
     await rpc.close()
     registry, block = await deploy_registry(place.chain.rpc_url, admin, timelock)
     settings = {"VEIL_NODE_NAME": "node-1", "VEIL_CHAIN_RPC": place.chain.rpc_url, "VEIL_CONTRACT_ADDRESS": registry}

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from tests.organisations.reader import Reader
-from veil.chain.devchain import DevChain
-from veil.chain.transactions.signer import LocalSigner
-from veil.types import Address
+from veil.base.types import Address
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 pytestmark = pytest.mark.chain
 

@@ -10,12 +10,12 @@ import pytest
 
 from tests.integration.cli.multisig import Multisig, compiled
 from tests.organisations.reader import Reader
-from veil.chain.devchain import DevChain
-from veil.chain.endpoints.rpc import Rpc
-from veil.chain.governance.time_to_leave import DELAY_S
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.governance.time_to_leave import DELAY_S
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import Refused
-from veil.types import Address
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(600)]
 PAGE = "how-to/govern-together.md"

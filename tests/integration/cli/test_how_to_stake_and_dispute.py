@@ -11,12 +11,12 @@ from tests.e2e.manual.sessions import Command, missing_lines, steps
 from tests.integration.cli.registry_place import Place
 from tests.organisations.reader import Reader
 from tests.unit.docs.pages import DOCS
-from veil.chain.transactions.signer import LocalSigner
-from veil.mesh.blobs import BlobStore
-from veil.types import Digest, Shard
-from veil.wire.codec import encode
-from veil.wire.merkle import root_of
-from veil.wire.placement.rounds import LeafBatch
+from veil.base.types import Digest, Shard
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.wire.codec import encode
+from veil.model.wire.merkle import root_of
+from veil.model.wire.placement.rounds import LeafBatch
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(300)]
 

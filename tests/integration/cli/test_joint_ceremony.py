@@ -12,18 +12,18 @@ import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
 from tests.integration.cli.registry_place import Place
-from veil.ceremony.joint import holding
-from veil.ceremony.joint.failures import DealerCheated
-from veil.chain.client import RegistryChain
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity, parse_peer_id, peer_id_text
+from veil.base.processes import child
+from veil.base.types import SystemClock
 from veil.cli.registry import dealers, joint_ceremony, sealed_marks
-from veil.identity import Identity, parse_peer_id, peer_id_text
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.store.projection import Projection
+from veil.model.wire.nodes import prove_possession
+from veil.model.wire.policy import ClusterPolicy, write_policy
 from veil.node.peers.posts import MeshPosts
-from veil.processes import child
-from veil.store.projection import Projection
-from veil.types import SystemClock
-from veil.wire.nodes import prove_possession
-from veil.wire.policy import ClusterPolicy, write_policy
+from veil.secrecy.ceremony.joint import holding
+from veil.secrecy.ceremony.joint.failures import DealerCheated
 
 pytestmark = pytest.mark.chain
 

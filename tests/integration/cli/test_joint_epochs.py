@@ -7,18 +7,18 @@ from msgspec.structs import replace
 
 from tests.integration.cli.one_dealer import dealt
 from tests.integration.cli.registry_place import Place
-from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import others
-from veil.ceremony.committee import Committee, read_committee
-from veil.ceremony.epoch_files import save_epoch
-from veil.ceremony.sealing_keys import SealingKeys
-from veil.chain.client import RegistryChain
-from veil.chain.transactions.signer import LocalSigner
+from tests.unit.secrecy.ceremony.joint_epochs import drafted, in_order, signed
+from veil.base.identity import Identity, parse_peer_id, peer_id_text
+from veil.base.types import Epoch, Obj
 from veil.cli.registry import sealed_marks
-from veil.identity import Identity, parse_peer_id, peer_id_text
-from veil.types import Epoch, Obj
-from veil.wire.codec import digest, encode
-from veil.wire.nodes import ClassReport, prove_possession
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.nodes import ClassReport, prove_possession
+from veil.secrecy.ceremony.committee import Committee, read_committee
+from veil.secrecy.ceremony.epoch_files import save_epoch
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 pytestmark = pytest.mark.chain
 

@@ -5,15 +5,15 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.integration.cli.registry_place import Place
-from veil.chain.client import RegistryChain
-from veil.chain.records import EpochDigests
+from veil.base.identity import Identity
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address, Digest, Epoch, PeerId
 from veil.cli.registry.registration import own_peer
-from veil.identity import Identity
-from veil.mesh.blobs import BlobStore
-from veil.settings.loading import load_settings
-from veil.types import Address, Digest, Epoch, PeerId
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch, prove_possession
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.records import EpochDigests
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import KeyEpoch, prove_possession
 
 pytestmark = pytest.mark.chain
 SOME = Digest(b"d" * 32)

@@ -7,11 +7,11 @@ from eth_account.messages import encode_typed_data
 
 from tests.integration.cli.multisig import Multisig, compiled
 from tests.integration.cli.registry_place import Place
-from veil.chain.client import RegistryChain
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity, peer_id_text
-from veil.settings.loading import read_env_file, write_settings
-from veil.wire.nodes import prove_possession
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import read_env_file, write_settings
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.wire.nodes import prove_possession
 
 pytestmark = pytest.mark.chain
 

@@ -9,18 +9,18 @@ import pytest
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.doubles.disk_key import DISK_KEY
 from tests.integration.cli.registry_place import Place, make
-from veil.chain.client import RegistryChain
-from veil.chain.contract import calldata
-from veil.chain.governance.deploy import sending
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity
-from veil.settings.loading import load_settings
-from veil.store.journal import Journal
-from veil.types import Address, Digest, Epoch
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo, prove_possession
-from veil.wire.released.node_info import NodeInfoV3
-from veil.wire.signed import sign
+from veil.base.identity import Identity
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address, Digest, Epoch
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.governance.deploy import sending
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.store.journal import Journal
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import NodeInfo, prove_possession
+from veil.model.wire.released.node_info import NodeInfoV3
+from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain
 DAY_S = 24 * 3600

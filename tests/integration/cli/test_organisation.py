@@ -8,10 +8,10 @@ import pytest
 
 from tests.integration.chain.organisations.founded import Founded, founded_on
 from tests.integration.cli.registry_place import Place, make
-from veil.chain.organisations.requests import JoinKind
+from veil.base.identity import peer_id_text
+from veil.base.settings.loading import write_settings
 from veil.cli.diagnosis.timelock_checks import _findings
-from veil.identity import peer_id_text
-from veil.settings.loading import write_settings
+from veil.cluster.chain.organisations.requests import JoinKind
 
 pytestmark = pytest.mark.chain
 

@@ -6,10 +6,10 @@ import pytest
 
 from tests.integration.cli.one_dealer import dealt
 from tests.integration.cli.registry_place import Place
-from veil.ceremony.committee import entry, sign_report
+from veil.base.identity import Identity
+from veil.base.types import Obj
 from veil.cli.registry import sealed_marks
-from veil.identity import Identity
-from veil.types import Obj
+from veil.secrecy.ceremony.committee import entry, sign_report
 
 pytestmark = pytest.mark.chain
 

@@ -10,19 +10,19 @@ from msgspec.structs import replace
 
 from tests.integration.chain.organisations.founded import founded_on
 from tests.integration.cli.registry_place import Place
-from tests.unit.founding.lines import LINE
-from veil.chain.governance.upgrades import now_s_of
-from veil.chain.organisations.council import council_of
-from veil.chain.organisations.requests import JoinRequest, sign_request
-from veil.chain.transactions.signer import LocalSigner
+from tests.unit.node.founding.lines import LINE
+from veil.base.identity import Identity
+from veil.base.types import SystemClock
+from veil.cluster.chain.governance.upgrades import now_s_of
+from veil.cluster.chain.organisations.council import council_of
+from veil.cluster.chain.organisations.requests import JoinRequest, sign_request
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import NodeUnavailable, Refused, Untrusted
-from veil.founding import reception
-from veil.founding.invitation import InvitationLine, keep_line
-from veil.founding.reception import Reception, ask_inviter
-from veil.identity import Identity
-from veil.services.encryption import certificate_of
-from veil.types import SystemClock
-from veil.wire.codec import sha256
+from veil.host.services.encryption import certificate_of
+from veil.model.wire.codec import sha256
+from veil.node.founding import reception
+from veil.node.founding.invitation import InvitationLine, keep_line
+from veil.node.founding.reception import Reception, ask_inviter
 
 pytestmark = pytest.mark.chain
 

@@ -10,25 +10,25 @@ import pytest
 
 from tests.doubles.disk_key import DISK_KEY
 from tests.integration.cli.registry_place import DELAY_S, Place, make
-from veil.chain.governance.time_to_leave import RESOLVE_PERIOD_S, UNBOND_PERIOD_S
-from veil.chain.governance.unsigned import checksum
-from veil.chain.records import role_address, role_id
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.base.types import Digest, Generation, ObjectId, Shard
 from veil.cli.main import veil
+from veil.cluster.chain.governance.time_to_leave import RESOLVE_PERIOD_S, UNBOND_PERIOD_S
+from veil.cluster.chain.governance.unsigned import checksum
+from veil.cluster.chain.records import role_address, role_id
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import Forbidden
-from veil.identity import Identity, peer_id_text
-from veil.mesh.blobs import BlobStore
-from veil.settings.loading import write_settings
-from veil.store.journal import Binding, Journal
-from veil.types import Digest, Generation, ObjectId, Shard
-from veil.wire.codec import encode
-from veil.wire.merkle import root_of
-from veil.wire.nodes import NodeInfo, labels_digest
-from veil.wire.objects import object_id
-from veil.wire.offers import HOSTNAME_LABEL
-from veil.wire.placement.rounds import LeafBatch
-from veil.wire.released.node_info import NodeInfoV3
-from veil.wire.signed import sign
+from veil.model.store.journal import Binding, Journal
+from veil.model.wire.codec import encode
+from veil.model.wire.merkle import root_of
+from veil.model.wire.nodes import NodeInfo, labels_digest
+from veil.model.wire.objects import object_id
+from veil.model.wire.offers import HOSTNAME_LABEL
+from veil.model.wire.placement.rounds import LeafBatch
+from veil.model.wire.released.node_info import NodeInfoV3
+from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain
 DAY_S = 24 * 3600

@@ -6,9 +6,9 @@ import pytest
 
 from tests.integration.cli.one_dealer import dealt
 from tests.integration.cli.registry_place import Place
+from veil.base.identity import parse_peer_id
+from veil.base.types import Obj
 from veil.cli.registry import sealed_marks
-from veil.identity import parse_peer_id
-from veil.types import Obj
 
 pytestmark = pytest.mark.chain
 

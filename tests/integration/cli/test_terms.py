@@ -3,10 +3,10 @@
 import pytest
 
 from tests.integration.cli.registry_place import Place
-from veil.chain.client import RegistryChain
-from veil.settings.loading import load_settings
-from veil.types import Address
-from veil.wire.policy import ClusterPolicy, write_policy
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address
+from veil.cluster.chain.client import RegistryChain
+from veil.model.wire.policy import ClusterPolicy, write_policy
 
 pytestmark = pytest.mark.chain
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 
 from tests.integration.cli.registry_place import DELAY_S, Place
-from veil.chain.governance.deploy import sending
-from veil.chain.governance.votes import calls_of
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.settings.loading import write_settings
+from veil.cluster.chain.governance.deploy import sending
+from veil.cluster.chain.governance.votes import calls_of
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import Refused
-from veil.settings.loading import write_settings
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(300)]
 VOTING_S = 7 * 24 * 3600

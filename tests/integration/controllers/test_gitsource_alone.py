@@ -14,9 +14,9 @@ from tests.doubles.api import FakeNode
 from tests.integration.gitops.git_servers import Work
 from tests.waiting import ENOUGH_S
 from veil.api.access.tls import ensure_certificates, server_context
+from veil.base.types import Secret, SystemClock
 from veil.client.kinds import GITSOURCES
 from veil.client.kubeconfig import KubeConfig, write
-from veil.types import Secret, SystemClock
 
 ROOT = Path(__file__).parents[3]
 

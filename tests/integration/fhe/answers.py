@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, SLOTS, Table
+from veil.secrecy.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, SLOTS, Table
 
 SLOTS_ASKED = (17, 900, 1000)
 """What the tests' demands select."""

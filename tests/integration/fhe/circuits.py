@@ -2,7 +2,7 @@
 
 import os
 
-from veil.fhe.circuits.spec import CircuitSpec, circuits_of, made_exact
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, circuits_of, made_exact
 
 OF_TODAY = circuits_of(("default", "precise"), (4,))
 

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.spec import Parameters
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.spec import Parameters
 
 
 def concrete_client(parameters: Parameters, security: keyset.SecurityBits) -> Any:

@@ -14,16 +14,16 @@ from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import JOINT, OF_FOUR, SEALED, SOAK
 from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
-from veil.fhe import frames
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.encryption import selection
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.material import EpochMaterial
-from veil.types import Epoch, Secret
+from veil.base.types import Epoch, Secret
+from veil.secrecy.fhe import frames
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.encryption import selection
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.material import EpochMaterial
 
 
 @dataclass(frozen=True)

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 
 from msgspec import structs
 
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.encoding import default_encoding
-from veil.fhe.keys.ceremony import hold_ceremony
-from veil.fhe.material import EpochMaterial
-from veil.identity import Identity
-from veil.types import Epoch, Secret
+from veil.base.identity import Identity
+from veil.base.types import Epoch, Secret
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.encoding import default_encoding
+from veil.secrecy.fhe.keys.ceremony import hold_ceremony
+from veil.secrecy.fhe.material import EpochMaterial
 
 
 @dataclass(frozen=True)

@@ -9,18 +9,18 @@ from msgspec import structs
 from nacl.public import PrivateKey, SealedBox
 
 from tests.integration.fhe.dealt import Dealt, deal
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption.keyshare import from_pieces
-from veil.fhe.encoding import Encoding, default_encoding
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.joint import epoch as joint_epoch
-from veil.fhe.joint.layout import KeyLayout
-from veil.fhe.joint.parts import JointKeys, add_up
-from veil.fhe.joint.run import DealerRun, RunTerms, play
-from veil.fhe.keys.ceremony_plan import CeremonyPlan, make_plan
-from veil.fhe.keys.known_answer import known_answer
-from veil.types import Epoch, Secret
+from veil.base.types import Epoch, Secret
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption.keyshare import from_pieces
+from veil.secrecy.fhe.encoding import Encoding, default_encoding
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.joint import epoch as joint_epoch
+from veil.secrecy.fhe.joint.layout import KeyLayout
+from veil.secrecy.fhe.joint.parts import JointKeys, add_up
+from veil.secrecy.fhe.joint.run import DealerRun, RunTerms, play
+from veil.secrecy.fhe.keys.ceremony_plan import CeremonyPlan, make_plan
+from veil.secrecy.fhe.keys.known_answer import known_answer
 
 RERANDOMISED = structs.replace(default_encoding(), inputs="rerandomised", revision=2)
 

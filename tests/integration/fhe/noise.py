@@ -4,10 +4,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from veil.fhe.decryption.keyshare import KeyShare
-from veil.fhe.decryption.threshold import BIT, FIELD, weight
-from veil.fhe.encryption import vectors
-from veil.types import Secret
+from veil.base.types import Secret
+from veil.secrecy.fhe.decryption.keyshare import KeyShare
+from veil.secrecy.fhe.decryption.threshold import BIT, FIELD, weight
+from veil.secrecy.fhe.encryption import vectors
 
 
 def _secret_bits(shares: Sequence[Secret]) -> np.ndarray:

@@ -11,22 +11,22 @@ from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, Reports, Workload, node_row
-from tests.unit.placement.simulator.table import SMALL, Table, body_of
+from tests.unit.secrecy.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, Reports, Workload, node_row
+from tests.unit.secrecy.placement.simulator.table import SMALL, Table, body_of
 from veil.errors import Untrusted
-from veil.fhe.decryption import partials, threshold
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.ports import Evaluator
-from veil.objects.sealing import demand_of
-from veil.placement.core import Core
-from veil.placement.effects import AnnounceHolding, AskHoldings, Evaluate, FetchContent, Keep, ProbePeer, Send
-from veil.placement.ports import EpochParts, WantedReplica
-from veil.wire import compatibility
-from veil.wire.codec import Message, decode, encode
-from veil.wire.objects import Demand
-from veil.wire.placement.marks import MarkBoxes, MarkPart, SealedRelease
-from veil.wire.placement.rounds import ContentKeyShare, Open
-from veil.wire.signed import Signed, open_signed
+from veil.model.wire import compatibility
+from veil.model.wire.codec import Message, decode, encode
+from veil.model.wire.objects import Demand
+from veil.model.wire.placement.marks import MarkBoxes, MarkPart, SealedRelease
+from veil.model.wire.placement.rounds import ContentKeyShare, Open
+from veil.model.wire.signed import Signed, open_signed
+from veil.secrecy.fhe.decryption import partials, threshold
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.ports import Evaluator
+from veil.secrecy.objects.sealing import demand_of
+from veil.secrecy.placement.core import Core
+from veil.secrecy.placement.effects import AnnounceHolding, AskHoldings, Evaluate, FetchContent, Keep, ProbePeer, Send
+from veil.secrecy.placement.ports import EpochParts, WantedReplica
 
 NODES = range(4)
 QUORUM, THRESHOLD = (1, 2, 3), 2

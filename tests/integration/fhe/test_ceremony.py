@@ -8,13 +8,13 @@ import pytest
 
 from tests.integration.fhe.circuits import OF_TODAY, RELEASED
 from veil.errors import CiphertextInvalid
-from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
-from veil.fhe.decryption.keyshare import KeyShare
-from veil.fhe.decryption.threshold import FIELD
-from veil.fhe.encoding import parse_encoding
-from veil.fhe.encryption import vectors
-from veil.fhe.material import EpochMaterial
-from veil.fhe.sharing import lagrange_at_zero
+from veil.secrecy.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
+from veil.secrecy.fhe.decryption.keyshare import KeyShare
+from veil.secrecy.fhe.decryption.threshold import FIELD
+from veil.secrecy.fhe.encoding import parse_encoding
+from veil.secrecy.fhe.encryption import vectors
+from veil.secrecy.fhe.material import EpochMaterial
+from veil.secrecy.fhe.sharing import lagrange_at_zero
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -88,7 +88,7 @@ def test_the_node_side_does_not_import_concrete() -> None:
     parts = "encryptor decryption.decryptor decryption.combiner evaluation.evaluator keys.ceremony sharing material"
     code = (
         "import sys\n"
-        + "".join(f"import veil.fhe.{part}\n" for part in parts.split())
+        + "".join(f"import veil.secrecy.fhe.{part}\n" for part in parts.split())
         + "heavy = [name for name in sys.modules if name.split('.')[0] in ('concrete', 'torch', 'mlir', 'scipy', 'capnp')]\n"
         "sys.exit(', '.join(heavy[:5]) or 0)"
     )
@@ -97,6 +97,6 @@ def test_the_node_side_does_not_import_concrete() -> None:
 
 
 def _product(a: np.ndarray, small: np.ndarray) -> np.ndarray:
-    from veil.fhe.encryption.ring import negacyclic_product
+    from veil.secrecy.fhe.encryption.ring import negacyclic_product
 
     return negacyclic_product(a, small)

@@ -10,14 +10,14 @@ from pathlib import Path
 import psutil
 import pytest
 
+from veil.base.types import Figures
 from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, FheUnavailable
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.encoding import Table, default_encoding
-from veil.fhe.evaluation import evaluator as evaluator_module
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.ports import Evaluator
-from veil.types import Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.encoding import Table, default_encoding
+from veil.secrecy.fhe.evaluation import evaluator as evaluator_module
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.ports import Evaluator
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(240)]
 

@@ -16,15 +16,15 @@ from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
 from tests.integration.fhe.noise import noise_of
 from tests.seeds import SEED
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption import flooding
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.encryption import selection
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.types import Epoch
+from veil.base.types import Epoch
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption import flooding
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.encryption import selection
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
 
 pytestmark = [
     pytest.mark.fhe,

@@ -13,17 +13,17 @@ from msgspec import structs
 
 from tests.integration.fhe.joint import RERANDOMISED, JointlyDealt, deal_jointly
 from tests.integration.fhe.noise import noise_of
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption import flooding
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.decryption.threshold import BIT, FIELD, VALUE_BYTES
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.joint import epoch
-from veil.types import Epoch, Figures
+from veil.base.types import Epoch, Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption import flooding
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.decryption.threshold import BIT, FIELD, VALUE_BYTES
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.joint import epoch
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(600)]
 

@@ -10,22 +10,22 @@ import pytest
 
 from tests.integration.fhe.concrete import concrete_client
 from tests.seeds import SEED
-from veil.fhe import values
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption.keyshare import KeyShare
-from veil.fhe.decryption.threshold import FIELD
-from veil.fhe.encoding import Revision, default_encoding
-from veil.fhe.encryption import ring
-from veil.fhe.encryption.vectors import DIMENSION
-from veil.fhe.evaluation import expansion
-from veil.fhe.evaluation.engines import Engines, load_engines
-from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
-from veil.fhe.evaluation.masks import SEED_BYTES, masks_of
-from veil.fhe.keys import ceremony_child, concrete_keys, key_noise
-from veil.fhe.keys.ceremony_plan import make_plan
-from veil.fhe.sharing import lagrange_at_zero
-from veil.types import Epoch, Secret
+from veil.base.types import Epoch, Secret
+from veil.secrecy.fhe import values
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption.keyshare import KeyShare
+from veil.secrecy.fhe.decryption.threshold import FIELD
+from veil.secrecy.fhe.encoding import Revision, default_encoding
+from veil.secrecy.fhe.encryption import ring
+from veil.secrecy.fhe.encryption.vectors import DIMENSION
+from veil.secrecy.fhe.evaluation import expansion
+from veil.secrecy.fhe.evaluation.engines import Engines, load_engines
+from veil.secrecy.fhe.evaluation.evaluation_keys import EvaluationKeys
+from veil.secrecy.fhe.evaluation.masks import SEED_BYTES, masks_of
+from veil.secrecy.fhe.keys import ceremony_child, concrete_keys, key_noise
+from veil.secrecy.fhe.keys.ceremony_plan import make_plan
+from veil.secrecy.fhe.sharing import lagrange_at_zero
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 
 from tests.integration.fhe.concrete import concrete_client
-from veil.fhe import values
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.spec import Parameters
-from veil.fhe.encoding import VALUES
+from veil.secrecy.fhe import values
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.spec import Parameters
+from veil.secrecy.fhe.encoding import VALUES
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 

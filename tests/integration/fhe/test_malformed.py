@@ -15,14 +15,14 @@ import pytest
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import OF_FOUR
 from tests.seeds import seed_or
-from veil.fhe.circuits import clear, programs, tables
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.circuits.torus import Numbers
-from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, MESSAGE_BITS, SLOTS, VALUES
-from veil.fhe.encryption import ring, selection, vectors
-from veil.fhe.evaluation.engines import load_engines
-from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
-from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.circuits import clear, programs, tables
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.circuits.torus import Numbers
+from veil.secrecy.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, MESSAGE_BITS, SLOTS, VALUES
+from veil.secrecy.fhe.encryption import ring, selection, vectors
+from veil.secrecy.fhe.evaluation.engines import load_engines
+from veil.secrecy.fhe.evaluation.evaluation_keys import EvaluationKeys
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600)]
 

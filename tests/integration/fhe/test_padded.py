@@ -9,12 +9,12 @@ from msgspec import structs
 
 from bench.parameters.pad_noise import narrow_noise_length
 from tests.integration.fhe.circuits import OF_TODAY
-from veil.fhe.circuits import clear
-from veil.fhe.encoding import default_encoding
-from veil.fhe.encryption import selection, vectors
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.types import Figures
+from veil.base.types import Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.encoding import default_encoding
+from veil.secrecy.fhe.encryption import selection, vectors
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(240)]
 

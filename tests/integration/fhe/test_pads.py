@@ -7,12 +7,12 @@ import pytest
 
 from bench.parameters.pad_noise import noise_max
 from tests.integration.fhe.circuits import OF_TODAY
-from veil.fhe.circuits import clear
-from veil.fhe.encoding import default_encoding
-from veil.fhe.encryption import vectors
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.pads.difference import add, difference
-from veil.types import Figures
+from veil.base.types import Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.encoding import default_encoding
+from veil.secrecy.fhe.encryption import vectors
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.pads.difference import add, difference
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(240)]
 

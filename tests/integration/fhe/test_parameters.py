@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from veil.fhe.circuits.keyset import P_ERROR, SUMMED, security_of
-from veil.fhe.circuits.spec import CANDIDATES_MAX, epoch_circuits
-from veil.fhe.decryption.flooding import KEY_NOISE_PART
-from veil.fhe.encryption import product, vectors
-from veil.fhe.pads import parameters
-from veil.wire.dealers import DEALERS_MAX
+from veil.model.wire.dealers import DEALERS_MAX
+from veil.secrecy.fhe.circuits.keyset import P_ERROR, SUMMED, security_of
+from veil.secrecy.fhe.circuits.spec import CANDIDATES_MAX, epoch_circuits
+from veil.secrecy.fhe.decryption.flooding import KEY_NOISE_PART
+from veil.secrecy.fhe.encryption import product, vectors
+from veil.secrecy.fhe.pads import parameters
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 

@@ -8,23 +8,23 @@ import numpy as np
 import pytest
 
 from tests.integration.fhe.noise import noise_of
-from veil.ceremony.committee import entry, read_committee, sign_report
-from veil.ceremony.dealing import hold
-from veil.ceremony.epoch_files import load_epoch
-from veil.ceremony.keyplan import KeyPlan, read_plan
-from veil.ceremony.publication import material_digests, material_of
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decision import order_of
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.identity import Identity
-from veil.mesh.blobs import BlobStore
-from veil.placement.rules.eligibility import choose_circuit
-from veil.types import ClusterId, Digest, Epoch, Figures, Secret
-from veil.wire.policy import NEW_CLUSTER
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, Digest, Epoch, Figures, Secret
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.wire.policy import NEW_CLUSTER
+from veil.secrecy.ceremony.committee import entry, read_committee, sign_report
+from veil.secrecy.ceremony.dealing import hold
+from veil.secrecy.ceremony.epoch_files import load_epoch
+from veil.secrecy.ceremony.keyplan import KeyPlan, read_plan
+from veil.secrecy.ceremony.publication import material_digests, material_of
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decision import order_of
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.placement.rules.eligibility import choose_circuit
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 

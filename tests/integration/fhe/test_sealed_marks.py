@@ -11,15 +11,15 @@ import pytest_asyncio
 from msgspec import structs
 
 from tests.integration.fhe.sealed_round import EMPTY_PLACE, NODES, NONE_FITS, QUORUM, THRESHOLD, Question, SealedRound
-from tests.unit.placement.simulator.table import NODE
-from veil.fhe.decryption import partials, threshold
-from veil.fhe.encoding import INFEASIBLE_LEVEL, SLOTS, parse_encoding
-from veil.fhe.encryption import selection, vectors
-from veil.identity import seal
-from veil.wire.codec import encode
-from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkKeyRequest, SealedRelease
-from veil.wire.placement.rounds import Accept, ContentKeyShare, Offer, ReleaseRequest
-from veil.wire.signed import Signed
+from tests.unit.secrecy.placement.simulator.table import NODE
+from veil.base.identity import seal
+from veil.model.wire.codec import encode
+from veil.model.wire.placement.marks import MarkAnswer, MarkBoxes, MarkKeyRequest, SealedRelease
+from veil.model.wire.placement.rounds import Accept, ContentKeyShare, Offer, ReleaseRequest
+from veil.model.wire.signed import Signed
+from veil.secrecy.fhe.decryption import partials, threshold
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL, SLOTS, parse_encoding
+from veil.secrecy.fhe.encryption import selection, vectors
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600)]
 

@@ -14,17 +14,17 @@ from tests.integration.fhe.circuits import JOINT, RELEASED
 from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
 from tests.seeds import seed_or
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec, circuits_of
-from veil.fhe.decryption import decision
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.encoding import Table, default_encoding
-from veil.fhe.encryption import selection
-from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.levels import LEFT_OVER_LEVELS
-from veil.types import Epoch, Figures
+from veil.base.types import Epoch, Figures
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec, circuits_of
+from veil.secrecy.fhe.decryption import decision
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.encoding import Table, default_encoding
+from veil.secrecy.fhe.encryption import selection
+from veil.secrecy.fhe.encryption.publickey import PublicKey
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.levels import LEFT_OVER_LEVELS
 
 SOAK = int(os.environ.get("SOAK_FHE_CASES", "0"))
 CASES = {4: 4}

@@ -11,10 +11,10 @@ import pytest
 from tests.integration.fhe.circuits import SEALED, SOAK
 from tests.integration.fhe.noise import noise_of
 from tests.seeds import seed_or
-from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption import flooding
-from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
+from veil.secrecy.fhe.circuits import clear
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption import flooding
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL, VALUES
 
 pytestmark = [
     pytest.mark.fhe,

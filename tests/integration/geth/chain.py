@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from tests.waiting import until
-from veil.chain.devchain import WEI_PER_ETHER, free_port
-from veil.chain.endpoints.rpc import Rpc
+from veil.cluster.chain.devchain import WEI_PER_ETHER, free_port
+from veil.cluster.chain.endpoints.rpc import Rpc
 
 PROGRAM = Path(__file__).parents[3] / ".setup" / "geth" / "bin" / "geth"
 

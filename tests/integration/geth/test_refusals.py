@@ -8,9 +8,9 @@ import pytest
 
 from tests.integration.chain.clients import PROFILES
 from tests.integration.geth.chain import Geth, needs_geth
-from veil.chain.endpoints.endpoint import is_behind
-from veil.chain.endpoints.rpc import RpcRefused
-from veil.chain.transactions.signer import LocalSigner
+from veil.cluster.chain.endpoints.endpoint import is_behind
+from veil.cluster.chain.endpoints.rpc import RpcRefused
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 pytestmark = [pytest.mark.chain, needs_geth]
 

@@ -12,9 +12,9 @@ from tests.integration.chain.deployed import Deployed, deployed_on
 from tests.integration.geth.chain import Geth, needs_geth, running
 from tests.integration.held import HELD_DEADLINE_S, held
 from tests.waiting import until
-from veil.chain.endpoints.rpc import Rpc
+from veil.base.types import Generation
+from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
-from veil.types import Generation
 
 pytestmark = [pytest.mark.chain, needs_geth]
 

@@ -9,9 +9,9 @@ import pytest
 
 from bench.git_server import certificates
 from tests.integration.gitops.git_servers import HttpsServer, SshServer, Work, ssh_server
-from veil.gitops.fetch.checkout import checkout
-from veil.gitops.fetch.fetchd import FetchAnswer
-from veil.gitops.fetch.remote import connections
+from veil.features.gitops.fetch.checkout import checkout
+from veil.features.gitops.fetch.fetchd import FetchAnswer
+from veil.features.gitops.fetch.remote import connections
 
 
 @pytest.fixture

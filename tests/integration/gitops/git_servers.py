@@ -11,9 +11,9 @@ from pathlib import Path
 
 from bench.git_server import PASSWORD, USER, GitRequest, GitServer, Repository
 from tests.doubles.ports import free_port
-from veil.gitops.fetch.fetchd import FetchAnswer
-from veil.gitops.fetch.remote import Credentials, Remote
-from veil.types import Secret
+from veil.base.types import Secret
+from veil.features.gitops.fetch.fetchd import FetchAnswer
+from veil.features.gitops.fetch.remote import Credentials, Remote
 
 
 def workload(name: str) -> str:

@@ -4,9 +4,9 @@ import pytest
 
 from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.fetch.address import Remote
-from veil.gitops.fetch.fetchd import BuildScope
-from veil.gitops.fetch.remote import Ref, resolve
+from veil.features.gitops.fetch.address import Remote
+from veil.features.gitops.fetch.fetchd import BuildScope
+from veil.features.gitops.fetch.remote import Ref, resolve
 
 WEB = """\
 apiVersion: apps/v1

@@ -6,8 +6,8 @@ import pytest
 
 from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import LimitExceeded, ManifestInvalid, RepositoryNotFound
-from veil.gitops.fetch.fetchd import BuildScope, FetchLimits
-from veil.gitops.fetch.remote import Ref, Remote, resolve
+from veil.features.gitops.fetch.fetchd import BuildScope, FetchLimits
+from veil.features.gitops.fetch.remote import Ref, Remote, resolve
 
 MAIN = Ref(branch="main")
 POINTER = f"version https://git-lfs.github.com/spec/v1\noid sha256:{1:064d}\nsize 9\n"

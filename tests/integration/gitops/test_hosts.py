@@ -4,9 +4,9 @@ import pytest
 
 from tests.integration.gitops.git_hosts import HOSTS, Host
 from tests.integration.gitops.git_servers import HttpsServer, Work, names
-from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope
-from veil.gitops.fetch.refs import Ref
-from veil.gitops.fetch.remote import resolve
+from veil.features.gitops.fetch.fetchd import AppliedCommit, BuildScope
+from veil.features.gitops.fetch.refs import Ref
+from veil.features.gitops.fetch.remote import resolve
 
 MAIN = Ref(branch="main")
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.gitops.git_servers import PASSWORD, HttpsServer, Request, Work, names
+from veil.base.types import Secret
 from veil.errors import (
     AuthenticationFailed,
     CertificateUntrusted,
@@ -21,9 +22,8 @@ from veil.errors import (
     RepositoryNotFound,
     VeilError,
 )
-from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
-from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
-from veil.types import Secret
+from veil.features.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
+from veil.features.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 
 MAIN = Ref(branch="main")
 POLL_MAX_CPU_S = 0.010
@@ -314,7 +314,7 @@ async def test_no_password_in_messages_logs_processes_and_files(
         await resolve(closed, MAIN)
     errors.append(caught.value)
     said = "\n".join([*seen, caplog.text, *(f"{error!r} {error} {error.hint} {error.__cause__!r}" for error in errors)])
-    assert "veil.gitops.fetch.fetchd" in said
+    assert "veil.features.gitops.fetch.fetchd" in said
     assert not [form for form in (PASSWORD, "s3cr%25t%2Ftok", "czNjciV0L3Rvaw", "Ym90OnMzY3IldC90b2s") if form in said]
 
 

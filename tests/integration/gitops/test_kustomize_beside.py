@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from tests.integration.gitops.kustomize_folders import FOLDERS
-from veil.gitops.fetch.working_tree import build_folder
-from veil.manifest.schemas import ANCHORED_KINDS, identity_of
-from veil.manifest.validation.validate import read
+from veil.features.gitops.fetch.working_tree import build_folder
+from veil.model.manifest.schemas import ANCHORED_KINDS, identity_of
+from veil.model.manifest.validation.validate import read
 
 INSTALLED = Path(__file__).resolve().parents[3] / ".setup" / "kustomize" / "bin" / "kustomize"
 

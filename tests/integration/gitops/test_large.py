@@ -7,10 +7,10 @@ import pytest
 from tests.integration.gitops.git_hosts import FILTERS_WITHOUT_LIMIT
 from tests.integration.gitops.git_servers import HttpsServer, Request, SshServer, Work, names
 from veil.errors import LimitExceeded, ManifestInvalid
-from veil.gitops.fetch.fetchd import BuildScope, FetchLimits
-from veil.gitops.fetch.partial_clone import WHOLE_MAX_BYTES
-from veil.gitops.fetch.refs import Ref
-from veil.gitops.fetch.remote import resolve
+from veil.features.gitops.fetch.fetchd import BuildScope, FetchLimits
+from veil.features.gitops.fetch.partial_clone import WHOLE_MAX_BYTES
+from veil.features.gitops.fetch.refs import Ref
+from veil.features.gitops.fetch.remote import resolve
 
 MAIN = Ref(branch="main")
 SMALLER_BYTES = WHOLE_MAX_BYTES + (1 << 20)

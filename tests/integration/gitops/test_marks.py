@@ -11,13 +11,13 @@ from tests.doubles.api import FakeNode, a_gitsource
 from tests.doubles.manifests import marked
 from tests.integration.gitops.git_servers import Work
 from tests.integration.gitops.real_programs import KEY, PATH, SECRET, encrypted, needs_programs
-from tests.unit.gitops.memory_commit import flux
+from tests.unit.features.gitops.memory_commit import flux
+from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES, WORKLOADS
 from veil.errors import StepWaits
-from veil.gitops.cluster import Cluster, resource_of
-from veil.gitops.fetch.repositories import Repositories
-from veil.gitops.sync import Syncer
-from veil.types import Obj
+from veil.features.gitops.cluster import Cluster, resource_of
+from veil.features.gitops.fetch.repositories import Repositories
+from veil.features.gitops.sync import Syncer
 
 RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile"
 

@@ -9,15 +9,15 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.integration.gitops.git_servers import Work
+from veil.base.types import Address
 from veil.client.kinds import WORKLOADS
 from veil.errors import FetchTimeout, Forbidden, RefNotFound
-from veil.gitops.owner import OWNER, mark
-from veil.gitops.status import inventory_entries
-from veil.manifest.schemas import identity_of
-from veil.manifest.withheld import WITHHELD
-from veil.node.gitops import previews as module
-from veil.node.gitops.previews import AT_ONCE, Previews
-from veil.types import Address
+from veil.features.gitops.node import previews as module
+from veil.features.gitops.node.previews import AT_ONCE, Previews
+from veil.features.gitops.owner import OWNER, mark
+from veil.features.gitops.status import inventory_entries
+from veil.model.manifest.schemas import identity_of
+from veil.model.manifest.withheld import WITHHELD
 
 
 @pytest.fixture
@@ -76,7 +76,7 @@ async def test_servers_that_hang_keep_no_place(
         await asyncio.sleep(1000)
 
     with monkeypatch.context() as slow:
-        slow.setattr("veil.gitops.fetch.repositories.resolve", hang)
+        slow.setattr("veil.features.gitops.fetch.repositories.resolve", hang)
         slow.setattr(module, "PREVIEW_MAX_S", 0.3)
         asked = [previews.preview("default", "shop") for _ in range(2 * AT_ONCE)]
         async with asyncio.timeout(20):

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work, names
+from veil.base.types import Obj
 from veil.errors import Forbidden, GitUnavailable
-from veil.gitops.fetch.refs import ResolvedRef
-from veil.gitops.fetch.repositories import Repositories
-from veil.types import Obj
+from veil.features.gitops.fetch.refs import ResolvedRef
+from veil.features.gitops.fetch.repositories import Repositories
 
 
 class Proxy:

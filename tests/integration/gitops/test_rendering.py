@@ -21,18 +21,18 @@ from bench.git_server import PASSWORD, USER
 from tests.doubles.manifests import marked
 from tests.integration.gitops.git_servers import HttpsServer, Work, workload
 from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
-from tests.unit.gitops.memory_commit import MemoryCommit, config, flux
+from tests.unit.features.gitops.memory_commit import MemoryCommit, config, flux
+from veil.base.confinement import jail
+from veil.base.outbound.hosts import Hosts
+from veil.base.types import Obj, Secret
 from veil.cli.diagnosis.local_checks import render_finding
-from veil.confinement import jail
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
-from veil.gitops.fetch.downloads import Downloads
-from veil.gitops.fetch.refs import ResolvedRef
-from veil.gitops.fetch.rendering import BuildScope, render
-from veil.gitops.render.helm import ChartRelease
-from veil.gitops.render.install import PINNED
-from veil.gitops.render.programs import RenderPrograms
-from veil.outbound.hosts import Hosts
-from veil.types import Obj, Secret
+from veil.features.gitops.fetch.downloads import Downloads
+from veil.features.gitops.fetch.refs import ResolvedRef
+from veil.features.gitops.fetch.rendering import BuildScope, render
+from veil.features.gitops.render.helm import ChartRelease
+from veil.features.gitops.render.install import PINNED
+from veil.features.gitops.render.programs import RenderPrograms
 
 pytestmark = needs_programs
 

@@ -11,11 +11,11 @@ from dulwich.repo import Repo
 from bench.git_server import ENVIRONMENT
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work
 from veil.errors import ConfigInvalid, RewriteNeedsConfirmation, SignatureRefused
-from veil.gitops.fetch.fetchd import AppliedCommit, FetchAnswer
-from veil.gitops.fetch.refs import Ref, ResolvedRef
-from veil.gitops.fetch.remote import resolve
-from veil.gitops.fetch.repositories import Repositories
-from veil.gitops.fetch.signatures import Policy, verify
+from veil.features.gitops.fetch.fetchd import AppliedCommit, FetchAnswer
+from veil.features.gitops.fetch.refs import Ref, ResolvedRef
+from veil.features.gitops.fetch.remote import resolve
+from veil.features.gitops.fetch.repositories import Repositories
+from veil.features.gitops.fetch.signatures import Policy, verify
 
 
 class Ssh:

@@ -6,12 +6,12 @@ import msgspec
 import pytest
 
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, SshServer, Work, names
+from veil.base.outbound.hosts import Hosts
+from veil.base.types import Obj
 from veil.errors import Forbidden, SignatureRefused
-from veil.gitops.fetch.refs import Ref, ResolvedRef
-from veil.gitops.fetch.remote import resolve
-from veil.gitops.fetch.repositories import Repositories
-from veil.outbound.hosts import Hosts
-from veil.types import Obj
+from veil.features.gitops.fetch.refs import Ref, ResolvedRef
+from veil.features.gitops.fetch.remote import resolve
+from veil.features.gitops.fetch.repositories import Repositories
 
 
 def a_source(spec: Obj) -> Obj:

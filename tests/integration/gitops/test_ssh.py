@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from tests.integration.gitops.git_servers import SshServer, Work, names
+from veil.base.types import Secret
 from veil.errors import AuthenticationFailed, CommitGone, FetchTimeout, HostKeyChanged, HostKeyUnknown, RepositoryNotFound
-from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
-from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
-from veil.types import Secret
+from veil.features.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
+from veil.features.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 
 MAIN = Ref(branch="main")
 

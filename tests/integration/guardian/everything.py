@@ -11,12 +11,12 @@ import pytest
 
 from bench.mesh.wires import wires
 from tests.integration.agent.containerd_machine import Machine, desired
-from veil.chain.devchain import DevChain
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.machine.mounts import mount_tmpfs
-from veil.runtime.ports import ContainerSpec
-from veil.runtime.process import ProcessRuntime
+from veil.cluster.chain.devchain import DevChain
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.host.runtime.machine.mounts import mount_tmpfs
+from veil.host.runtime.ports import ContainerSpec
+from veil.host.runtime.process import ProcessRuntime
 
 READY = "ready"
 

@@ -16,10 +16,10 @@ from tests.guardian.removal import remove
 from tests.guardian.runs import Run
 from tests.integration.guardian.everything import READY
 from tests.waiting import blocking_until
-from veil.chain.devchain import COPY_PERIOD_S
-from veil.runtime.machine.detached import identify
-from veil.runtime.machine.leftovers import cgroup_roots
-from veil.runtime.machine.mounts import mount_tmpfs, mounts
+from veil.cluster.chain.devchain import COPY_PERIOD_S
+from veil.host.runtime.machine.detached import identify
+from veil.host.runtime.machine.leftovers import cgroup_roots
+from veil.host.runtime.machine.mounts import mount_tmpfs, mounts
 
 ROOT = Path(__file__).parents[3]
 PATIENCE_S = 120.0

@@ -7,7 +7,7 @@ import tempfile
 import pytest
 
 from tests.integration.guardian.sandbox import ROOT
-from veil.runtime.daemon import why_unavailable
+from veil.host.runtime.daemon import why_unavailable
 
 pytestmark = [
     pytest.mark.runtime,

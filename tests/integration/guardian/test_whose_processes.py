@@ -9,7 +9,7 @@ import pytest
 
 from tests.guardian.removal import processes_of
 from tests.guardian.runs import Run
-from veil.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.detached import ProcessId, identify
 
 pytestmark = pytest.mark.runtime
 

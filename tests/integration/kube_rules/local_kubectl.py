@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from veil.types import Obj
+from veil.base.types import Obj
 
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
 """Multiplies the number of generated cases."""

@@ -10,9 +10,9 @@ import pytest
 
 from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl, patched_by_kubectl
 from tests.seeds import SEED
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.kube_rules.patches import json_patch, merge
-from veil.types import Obj
+from veil.model.kube_rules.patches import json_patch, merge
 
 pytestmark = needs_kubectl
 

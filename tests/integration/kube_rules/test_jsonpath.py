@@ -7,8 +7,8 @@ import pytest
 
 from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl, patch_locally
 from tests.seeds import SEED
-from veil.kube_rules.jsonpath import rendered
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.jsonpath import rendered
 
 pytestmark = needs_kubectl
 

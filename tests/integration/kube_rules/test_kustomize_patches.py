@@ -10,8 +10,8 @@ import yaml
 
 from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl
 from tests.seeds import SEED
-from veil.kube_rules.kustomize import merged
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.kustomize import merged
 
 pytestmark = needs_kubectl
 

@@ -7,8 +7,8 @@ import pytest
 
 from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl, patched_by_kubectl
 from tests.seeds import SEED
-from veil.kube_rules.strategic import strategic
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.strategic import strategic
 
 pytestmark = needs_kubectl
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.manifest.validation.validate import read
+from veil.model.manifest.validation.validate import read
 
 MANIFESTS = Path(__file__).parents[3] / "manifests"
 

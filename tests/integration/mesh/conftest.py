@@ -12,10 +12,10 @@ import pytest_asyncio
 
 from tests import waiting
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.ports import PeerState
-from veil.types import ClusterId, Digest, PeerId
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, Digest, PeerId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.ports import PeerState
 
 CLUSTER = ClusterId(b"c" * 32)
 

@@ -9,17 +9,17 @@ import trio
 
 from tests import waiting
 from tests.integration.mesh.unpaused import UnpausedClock
-from veil.identity import Identity
-from veil.mesh.blobs import BlobStore
-from veil.mesh.meshd.exchange import Exchange, PeerReply
-from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.links import PeerLinks
-from veil.mesh.meshd.pool import Pool
-from veil.mesh.meshd.quota import Quota
-from veil.mesh.meshd.transfer import Transfer
-from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, ReplyHead, RequestHead
-from veil.settings.groups import MeshLimits
-from veil.types import PeerId
+from veil.base.identity import Identity
+from veil.base.settings.groups import MeshLimits
+from veil.base.types import PeerId
+from veil.cluster.mesh.blobs import BlobStore
+from veil.cluster.mesh.meshd.exchange import Exchange, PeerReply
+from veil.cluster.mesh.meshd.host import Host
+from veil.cluster.mesh.meshd.links import PeerLinks
+from veil.cluster.mesh.meshd.pool import Pool
+from veil.cluster.mesh.meshd.quota import Quota
+from veil.cluster.mesh.meshd.transfer import Transfer
+from veil.cluster.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, ReplyHead, RequestHead
 
 LISTEN = ["/ip4/127.0.0.1/tcp/0"]
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.identity import Identity
+from veil.base.types import ClusterId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.listening import Addressing
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.listening import Addressing
-from veil.types import ClusterId
 
 pytestmark = [pytest.mark.mesh, pytest.mark.asyncio]
 

@@ -17,13 +17,13 @@ from multiaddr.multiaddr import Multiaddr
 from bench.mesh.captures import read_capture
 from tests.integration.mesh import sites
 from tests.waiting import ENOUGH_S
+from veil.base.identity import Identity, peer_id_text
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.control import Ask
+from veil.cluster.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, SWIM_PROTOCOL
+from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.sealing import open_request
 from veil.errors import DeadlineExceeded, MeshUnavailable, Untrusted
-from veil.identity import Identity, peer_id_text
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.control import Ask
-from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, SWIM_PROTOCOL
-from veil.mesh.ports import PeerState
-from veil.mesh.sealing import open_request
 
 pytestmark = pytest.mark.mesh
 

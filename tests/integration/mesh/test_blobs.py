@@ -9,13 +9,13 @@ import trio
 import trio.testing
 
 from tests.integration.mesh import sites
+from veil.base.settings.groups import MeshLimits
+from veil.base.types import Digest
+from veil.cluster.mesh.blobs import BlobStore
+from veil.cluster.mesh.meshd import fetch
+from veil.cluster.mesh.meshd.wire import Wire
+from veil.cluster.mesh.messages import PIECE_MAX_BYTES, BlobGet
 from veil.errors import DeadlineExceeded, DigestMismatch, NotFound
-from veil.mesh.blobs import BlobStore
-from veil.mesh.meshd import fetch
-from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import PIECE_MAX_BYTES, BlobGet
-from veil.settings.groups import MeshLimits
-from veil.types import Digest
 
 pytestmark = pytest.mark.mesh
 

@@ -6,11 +6,11 @@ import os
 import pytest
 
 from tests.waiting import ENOUGH_S, until
+from veil.base.identity import Identity
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
-from veil.identity import Identity
-from veil.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
-from veil.types import PeerId
-from veil.wire.codec import sha256
+from veil.model.wire.codec import sha256
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 

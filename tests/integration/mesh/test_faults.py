@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from tests.waiting import ENOUGH_S
+from veil.base.identity import Identity
+from veil.base.types import ClusterId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.listening import Addressing
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.listening import Addressing
-from veil.mesh.ports import PeerState
-from veil.types import ClusterId
 
 pytestmark = pytest.mark.mesh
 
@@ -88,9 +88,9 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
         f"""
         import asyncio, sys
         from pathlib import Path
-        from veil.identity import Identity
-        from veil.mesh.client import LibP2PMesh
-        from veil.types import ClusterId
+        from veil.base.identity import Identity
+        from veil.cluster.mesh.client import LibP2PMesh
+        from veil.base.types import ClusterId
 
         async def main():
             mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=Path({str(tmp_path)!r}) / "blobs")

@@ -11,16 +11,16 @@ import trio
 from libp2p.stream_muxer.yamux.yamux import TYPE_DATA, YAMUX_HEADER_FORMAT
 
 from tests.integration.mesh import sites
+from veil.base.identity import Identity
+from veil.base.settings.groups import MeshLimits
+from veil.cluster.mesh.budget import Buckets
+from veil.cluster.mesh.framing import HEAD_MAX_BYTES
+from veil.cluster.mesh.meshd import exchange, handshake_limit, heartbeat, muxer, pace, transfer
+from veil.cluster.mesh.meshd.host import Host, _id_of
+from veil.cluster.mesh.meshd.quota import Quota
+from veil.cluster.mesh.meshd.wire import Wire
+from veil.cluster.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, BlobPut, BlobReply, RequestHead
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.budget import Buckets
-from veil.mesh.framing import HEAD_MAX_BYTES
-from veil.mesh.meshd import exchange, handshake_limit, heartbeat, muxer, pace, transfer
-from veil.mesh.meshd.host import Host, _id_of
-from veil.mesh.meshd.quota import Quota
-from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, BlobPut, BlobReply, RequestHead
-from veil.settings.groups import MeshLimits
 
 pytestmark = pytest.mark.mesh
 

@@ -9,13 +9,13 @@ from libp2p.stream_muxer.yamux.yamux import Yamux
 
 from tests.integration.mesh.unpaused import UnpausedClock
 from tests.waiting import ENOUGH_S, until
+from veil.base.identity import Identity
+from veil.base.types import PeerId
+from veil.cluster.mesh.meshd.host import GatedNoise, Host, _id_of
+from veil.cluster.mesh.meshd.muxer import BoundedYamux
+from veil.cluster.mesh.meshd.wire import Wire
+from veil.cluster.mesh.messages import BlobReply
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.meshd.host import GatedNoise, Host, _id_of
-from veil.mesh.meshd.muxer import BoundedYamux
-from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import BlobReply
-from veil.types import PeerId
 
 pytestmark = pytest.mark.mesh
 

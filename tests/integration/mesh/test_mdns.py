@@ -6,9 +6,9 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
-from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.mdns import Neighbours
-from veil.types import ClusterId
+from veil.base.types import ClusterId
+from veil.cluster.mesh.meshd.host import Host
+from veil.cluster.mesh.meshd.mdns import Neighbours
 
 
 def multicast_works() -> bool:

@@ -12,13 +12,13 @@ from libp2p.io.exceptions import ConnectionClosedError
 from libp2p.stream_muxer.yamux.yamux import Yamux
 
 from tests.integration.mesh import sites
+from veil.cluster.mesh.meshd import muxer as meshd_muxer
+from veil.cluster.mesh.meshd.host import _id_of
+from veil.cluster.mesh.meshd.muxer import BoundedYamux
+from veil.cluster.mesh.meshd.pool import STREAMS_PER_PEER_MAX
+from veil.cluster.mesh.meshd.wire import Wire
+from veil.cluster.mesh.messages import REQUEST_PROTOCOL
 from veil.errors import DeadlineExceeded, MeshUnavailable, VeilError
-from veil.mesh.meshd import muxer as meshd_muxer
-from veil.mesh.meshd.host import _id_of
-from veil.mesh.meshd.muxer import BoundedYamux
-from veil.mesh.meshd.pool import STREAMS_PER_PEER_MAX
-from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import REQUEST_PROTOCOL
 
 pytestmark = pytest.mark.mesh
 

@@ -12,12 +12,12 @@ import pytest
 from bench.mesh.nat_wires import Place, lacks, nat_wires
 from bench.mesh.wires import Wire
 from tests.waiting import until
+from veil.base.identity import Identity
+from veil.base.types import ClusterId
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.listening import Addressing
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import Unavailable
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.listening import Addressing
-from veil.mesh.ports import PeerState
-from veil.types import ClusterId
 
 WHY_NOT = lacks()
 pytestmark = [

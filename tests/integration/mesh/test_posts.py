@@ -15,18 +15,18 @@ import pytest_asyncio
 
 from tests.doubles.clocks import HandClock
 from tests.waiting import until
-from veil.ceremony.post.client import NodePost
-from veil.ceremony.post.leftovers import STATE
-from veil.ceremony.post.local_socket import SOCKET
-from veil.ceremony.post.shelf import KEPT_S, PostShelf
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, PeerId, SystemClock
+from veil.cluster.mesh.client import LibP2PMesh
 from veil.errors import LimitExceeded, MeshUnavailable, NodeUnavailable, Unavailable
-from veil.identity import Identity
-from veil.mesh.client import LibP2PMesh
+from veil.model.wire.codec import canonical, decode, encode
+from veil.model.wire.peers.posts import PIECE_BYTES, PostPiece, PostQuestion
 from veil.node.peers import posts
 from veil.node.peers.posts import POST, MeshPosts
-from veil.types import ClusterId, PeerId, SystemClock
-from veil.wire.codec import canonical, decode, encode
-from veil.wire.peers.posts import PIECE_BYTES, PostPiece, PostQuestion
+from veil.secrecy.ceremony.post.client import NodePost
+from veil.secrecy.ceremony.post.leftovers import STATE
+from veil.secrecy.ceremony.post.local_socket import SOCKET
+from veil.secrecy.ceremony.post.shelf import KEPT_S, PostShelf
 
 pytestmark = [pytest.mark.mesh, pytest.mark.asyncio(loop_scope="module")]
 

@@ -7,9 +7,9 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
-from veil.mesh.meshd import reach
-from veil.mesh.meshd.reach import Announcer
-from veil.mesh.messages import REACH_PROTOCOL, Reached, TryMe
+from veil.cluster.mesh.meshd import reach
+from veil.cluster.mesh.meshd.reach import Announcer
+from veil.cluster.mesh.messages import REACH_PROTOCOL, Reached, TryMe
 
 pytestmark = pytest.mark.mesh
 

@@ -8,12 +8,12 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
+from veil.base.identity import Identity
+from veil.cluster.mesh.meshd import relay
+from veil.cluster.mesh.meshd.host import _id_of
+from veil.cluster.mesh.meshd.relay import Relay
+from veil.cluster.mesh.messages import BRING_PROTOCOL, Bring, RelayAnswer
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.meshd import relay
-from veil.mesh.meshd.host import _id_of
-from veil.mesh.meshd.relay import Relay
-from veil.mesh.messages import BRING_PROTOCOL, Bring, RelayAnswer
 
 pytestmark = pytest.mark.mesh
 

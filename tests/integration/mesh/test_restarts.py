@@ -12,10 +12,10 @@ import trio
 
 from tests.integration.mesh import sites
 from tests.seeds import SEED
+from veil.base.identity import Identity
+from veil.base.settings.groups import MeshLimits
+from veil.cluster.mesh.meshd.host import _id_of
 from veil.errors import VeilError
-from veil.identity import Identity
-from veil.mesh.meshd.host import _id_of
-from veil.settings.groups import MeshLimits
 
 pytestmark = pytest.mark.mesh
 

@@ -8,16 +8,16 @@ import trio
 from libp2p.stream_muxer.yamux.yamux import YamuxStream
 
 from tests.integration.mesh import sites
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, SystemClock
+from veil.cluster.mesh.meshd.heartbeat import Heartbeat
+from veil.cluster.mesh.meshd.host import Host
+from veil.cluster.mesh.meshd.relay import Relay
+from veil.cluster.mesh.messages import SwimFrame
+from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.swim.preset import LOCAL
+from veil.cluster.mesh.swim.statements import KeySignatory
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.mesh.meshd.heartbeat import Heartbeat
-from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.relay import Relay
-from veil.mesh.messages import SwimFrame
-from veil.mesh.ports import PeerState
-from veil.mesh.swim.preset import LOCAL
-from veil.mesh.swim.statements import KeySignatory
-from veil.types import ClusterId, SystemClock
 
 pytestmark = pytest.mark.mesh
 

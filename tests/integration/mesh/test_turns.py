@@ -6,8 +6,8 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
-from veil.mesh.meshd.readahead import QuickTcp
-from veil.mesh.meshd.turns import receive_some, send_all
+from veil.cluster.mesh.meshd.readahead import QuickTcp
+from veil.cluster.mesh.meshd.turns import receive_some, send_all
 
 pytestmark = pytest.mark.mesh
 

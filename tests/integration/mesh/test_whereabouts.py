@@ -4,10 +4,10 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
+from veil.cluster.mesh.addresses import parse_place
+from veil.cluster.mesh.meshd.dialling import resolve
+from veil.cluster.mesh.meshd.whereabouts import Whereabouts
 from veil.errors import MeshUnavailable
-from veil.mesh.addresses import parse_place
-from veil.mesh.meshd.dialling import resolve
-from veil.mesh.meshd.whereabouts import Whereabouts
 
 pytestmark = pytest.mark.mesh
 

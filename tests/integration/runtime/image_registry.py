@@ -11,7 +11,7 @@ from pathlib import Path
 
 from aiohttp import web
 
-from veil.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, architecture, sha256
+from veil.host.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, architecture, sha256
 
 TOKEN = "let-me-in"
 LOGIN = "Basic " + base64.b64encode(b"ann:open sesame").decode()

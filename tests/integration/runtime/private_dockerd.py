@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from veil.runtime import daemon
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.machine.mounts import unmount_below
+from veil.host.runtime import daemon
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.machine.mounts import unmount_below
 
 START_DEADLINE_S = 20.0
 SEARCH_PATH = os.pathsep.join([os.environ.get("VEIL_TEST_DOCKERD", ""), os.environ["PATH"], "/usr/sbin", "/sbin"])

@@ -8,12 +8,12 @@ import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
-from veil.agent.plan import builds as builds_module
-from veil.agent.plan.builds import Builds, by_digest
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.images.registries import Registries
-from veil.runtime.ports import ContainerSpec
-from veil.types import SystemClock
+from veil.base.types import SystemClock
+from veil.host.agent.plan import builds as builds_module
+from veil.host.agent.plan.builds import Builds, by_digest
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.images.registries import Registries
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

@@ -13,11 +13,11 @@ import pytest
 from tests.doubles.ports import free_port
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
+from veil.base.types import SystemClock
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, LimitExceeded, NotFound, VeilError
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import Container, ContainerSpec, ContainerState, EventKind, ExecResult, Runtime, RuntimeEvent
-from veil.runtime.process import ProcessRuntime
-from veil.types import SystemClock
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import Container, ContainerSpec, ContainerState, EventKind, ExecResult, Runtime, RuntimeEvent
+from veil.host.runtime.process import ProcessRuntime
 
 pytestmark = pytest.mark.runtime
 

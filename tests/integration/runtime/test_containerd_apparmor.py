@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd import spec as specification
-from veil.runtime.containerd.isolation.apparmor import SOURCE
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import ContainerSpec, ContainerState
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd import spec as specification
+from veil.host.runtime.containerd.isolation.apparmor import SOURCE
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime
 

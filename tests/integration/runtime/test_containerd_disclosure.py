@@ -10,11 +10,11 @@ import psutil
 import pytest
 
 from tests.total_memory import PRINT_TOTAL
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.mounts import unmount_below
-from veil.runtime.ports import ContainerSpec
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.mounts import unmount_below
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

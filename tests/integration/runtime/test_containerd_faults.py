@@ -17,18 +17,18 @@ from tests.doubles.disk_key import DISK_KEY
 from tests.first_process import first_process
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import NotFound, RuntimeUnavailable
-from veil.runtime import daemon
-from veil.runtime.containerd import ContainerdRuntime, driver
-from veil.runtime.containerd.connection import BundleLeft
-from veil.runtime.containerd.driver import Confinement
-from veil.runtime.containerd.isolation.limits import FILES_MAX
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine import leftovers
-from veil.runtime.machine.detached import identify
-from veil.runtime.machine.mounts import mount_tmpfs, unmount
-from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, ExecResult, RuntimeEvent
+from veil.host.runtime import daemon
+from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd.connection import BundleLeft
+from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.isolation.limits import FILES_MAX
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine import leftovers
+from veil.host.runtime.machine.detached import identify
+from veil.host.runtime.machine.mounts import mount_tmpfs, unmount
+from veil.host.runtime.machine.userns import FIRST
+from veil.host.runtime.ports import ContainerSpec, ContainerState, EventKind, ExecResult, RuntimeEvent
 
 pytestmark = pytest.mark.runtime
 
@@ -228,7 +228,7 @@ async def test_a_task_that_was_never_started_is_killed_before_it_is_deleted(node
 async def test_a_command_whose_child_keeps_the_output_open_ends_and_is_forgotten(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("veil.runtime.containerd.execution.secrets.token_hex", lambda _: "parent")
+    monkeypatch.setattr("veil.host.runtime.containerd.execution.secrets.token_hex", lambda _: "parent")
     await node.run("host")
     assert await node.runtime.exec("host", ["sh", "-c", "sleep 600 & echo done"]) == ExecResult(exit_code=0, output=b"done\n")
 
@@ -277,7 +277,7 @@ async def test_restart_in_place_keeps_the_files(node: Node) -> None:
 
 
 async def test_no_socket_is_a_runtime_that_is_away(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.runtime.containerd.driver.CONNECT_DEADLINE_S", 0.3)
+    monkeypatch.setattr("veil.host.runtime.containerd.driver.CONNECT_DEADLINE_S", 0.3)
     runtime = ContainerdRuntime(tmp_path / "nothing.sock")
     with pytest.raises(RuntimeUnavailable) as caught:
         await runtime.start_driver()

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.containerd import ContainerdRuntime, driver
-from veil.runtime.containerd.images import volume_files
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd.images import volume_files
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import ContainerSpec, Mount
 
 pytestmark = pytest.mark.runtime
 

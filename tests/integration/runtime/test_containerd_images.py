@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.settings.loading import write_settings
 from veil.cli.main import run
 from veil.errors import ImageUnavailable
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
-from veil.runtime.images.layout import LayoutSource
-from veil.runtime.images.oci import sha256
-from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.ports import ContainerSpec, ContainerState
-from veil.settings.loading import write_settings
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
+from veil.host.runtime.images.layout import LayoutSource
+from veil.host.runtime.images.oci import sha256
+from veil.host.runtime.images.pull_policy import PullPolicy
+from veil.host.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime
 

@@ -16,27 +16,27 @@ import pytest
 from tests.doubles.disk_key import DISK_KEY
 from tests.integration.runtime.waiting import PATIENCE_S
 from tests.waiting import until
-from veil.agent.machine.capacity import SYSTEM_RESERVE
-from veil.agent.machine.own_use import OwnUse
+from veil.base.settings.loading import write_settings
+from veil.base.settings.node import NodeSettings
 from veil.cli.diagnosis import container_checks
 from veil.cli.diagnosis.node_checks import Level
 from veil.errors import ContainerFailed
+from veil.host.agent.machine.capacity import SYSTEM_RESERVE
+from veil.host.agent.machine.own_use import OwnUse
+from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.isolation import user_namespace_trial
+from veil.host.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.oci import sha256
+from veil.host.runtime.machine import leftovers
+from veil.host.runtime.machine.cgroups import CgroupLimits, set_limits
+from veil.host.runtime.machine.mounts import bind, mount_tmpfs, mounts, unmount, unmount_below
+from veil.host.runtime.machine.netns import make_namespace
+from veil.host.runtime.machine.userns import FIRST
+from veil.host.runtime.ports import ContainerSpec, Mount
 from veil.node.runtimes import daemon_socket, leave_room
-from veil.runtime.containerd import ContainerdRuntime, driver
-from veil.runtime.containerd.driver import Confinement
-from veil.runtime.containerd.isolation import user_namespace_trial
-from veil.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.images.oci import sha256
-from veil.runtime.machine import leftovers
-from veil.runtime.machine.cgroups import CgroupLimits, set_limits
-from veil.runtime.machine.mounts import bind, mount_tmpfs, mounts, unmount, unmount_below
-from veil.runtime.machine.netns import make_namespace
-from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec, Mount
-from veil.settings.loading import write_settings
-from veil.settings.node import NodeSettings
 
 pytestmark = pytest.mark.runtime
 
@@ -331,7 +331,7 @@ async def test_an_image_is_stopped_by_its_own_signal(
 async def test_where_the_daemon_may_open_very_many_files_containers_may_not(
     connect_containerd: Callable[[], ContainerdRuntime], archive: Path, spec: ContainerSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("veil.runtime.containerd.isolation.limits.FILES_MAX", 512)
+    monkeypatch.setattr("veil.host.runtime.containerd.isolation.limits.FILES_MAX", 512)
     one = connect_containerd()
     await one.start_driver()
     try:

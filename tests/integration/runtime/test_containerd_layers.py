@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from tests.integration.layered_images import NAME, WRITTEN_S, build, entry, tar
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.images.layout_writer import LAYER_TYPE
-from veil.runtime.ports import ContainerSpec
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.images.layout_writer import LAYER_TYPE
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.containerd import ContainerdRuntime, driver
-from veil.runtime.containerd.records import CPU_MILLI
-from veil.runtime.containerd.spec import resources
-from veil.runtime.containerd.tasks import spec_any
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine import leftovers
-from veil.runtime.ports import ContainerSpec, ContainerState
+from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd.records import CPU_MILLI
+from veil.host.runtime.containerd.spec import resources
+from veil.host.runtime.containerd.tasks import spec_any
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine import leftovers
+from veil.host.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime
 

@@ -8,10 +8,10 @@ import pytest
 
 from tests.integration.runtime.image_registry import Registry
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec, ContainerState, ExecResult
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.machine.userns import FIRST
+from veil.host.runtime.ports import ContainerSpec, ContainerState, ExecResult
 
 pytestmark = [
     pytest.mark.runtime,

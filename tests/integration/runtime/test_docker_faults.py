@@ -9,15 +9,15 @@ import pytest
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.waiting import PATIENCE_S
-from tests.unit.node_reset.commands import make_node, reset
+from tests.unit.cli.node_reset.commands import make_node, reset
 from tests.waiting import until
+from veil.base.types import Secret
 from veil.errors import ImageUnavailable
-from veil.runtime.docker import DockerRuntime
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.images.credentials import Logins
-from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, RuntimeEvent
-from veil.types import Secret
+from veil.host.runtime.docker import DockerRuntime
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.credentials import Logins
+from veil.host.runtime.images.pull_policy import PullPolicy
+from veil.host.runtime.ports import ContainerSpec, ContainerState, EventKind, RuntimeEvent
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(120)]
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.settings.loading import write_settings
 from veil.cli.main import run
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
-from veil.settings.loading import write_settings
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
 
 pytestmark = [pytest.mark.runtime, pytest.mark.skipif(shutil.which("docker") is None, reason="needs the command docker")]
 

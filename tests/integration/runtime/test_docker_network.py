@@ -11,11 +11,11 @@ from tests.doubles.ports import free_port
 from tests.integration.runtime import private_dockerd
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.waiting import PATIENCE_S
-from veil.agent.network.networks import bridge_name
 from veil.errors import ContainerFailed
-from veil.runtime.docker import DockerRuntime
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import BRIDGE, ContainerSpec, PortMapping
+from veil.host.agent.network.networks import bridge_name
+from veil.host.runtime.docker import DockerRuntime
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import BRIDGE, ContainerSpec, PortMapping
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(120)]
 

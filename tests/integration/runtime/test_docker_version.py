@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from veil.runtime.docker import DockerRuntime
+from veil.host.runtime.docker import DockerRuntime
 
 
 @pytest.fixture

@@ -9,9 +9,9 @@ import pytest
 
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import ContainerFailed
-from veil.runtime.containerd.sessions import ContainerdSession
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.ports import ContainerSpec, ContainerState, ExecSession, Runtime
+from veil.host.runtime.containerd.sessions import ContainerdSession
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.ports import ContainerSpec, ContainerState, ExecSession, Runtime
 
 pytestmark = pytest.mark.runtime
 

@@ -11,15 +11,15 @@ import pytest
 from tests.integration.runtime.waiting import PATIENCE_S
 from tests.waiting import until
 from veil.errors import Conflict, ContainerFailed
-from veil.runtime.classes import GVISOR_OVERHEAD_BYTES
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.devices import Devices
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.leftovers import cgroup_members, cgroup_roots
-from veil.runtime.machine.mounts import mounts, unmount
-from veil.runtime.machine.netns import make_namespace
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.host.runtime.classes import GVISOR_OVERHEAD_BYTES
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.devices import Devices
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.leftovers import cgroup_members, cgroup_roots
+from veil.host.runtime.machine.mounts import mounts, unmount
+from veil.host.runtime.machine.netns import make_namespace
+from veil.host.runtime.ports import ContainerSpec, Mount
 
 pytestmark = pytest.mark.runtime
 

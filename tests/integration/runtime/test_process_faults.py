@@ -12,9 +12,9 @@ import pytest
 
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import ContainerFailed
-from veil.runtime.machine.detached import ProcessId, identify, read_record
-from veil.runtime.ports import ContainerSpec, ContainerState
-from veil.runtime.process import ProcessRuntime
+from veil.host.runtime.machine.detached import ProcessId, identify, read_record
+from veil.host.runtime.ports import ContainerSpec, ContainerState
+from veil.host.runtime.process import ProcessRuntime
 
 pytestmark = pytest.mark.runtime
 
@@ -41,8 +41,8 @@ async def test_kill_of_the_node_is_no_event_for_its_containers(runtime: ProcessR
     program = f"""
         import asyncio, os, signal
         from pathlib import Path
-        from veil.runtime.ports import ContainerSpec
-        from veil.runtime.process import ProcessRuntime
+        from veil.host.runtime.ports import ContainerSpec
+        from veil.host.runtime.process import ProcessRuntime
 
         async def main():
             home = Path({str(tmp_path)!r})

@@ -9,16 +9,16 @@ import pytest
 
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths, serving
 from tests.integration.runtime.waiting import PATIENCE_S
+from veil.base.types import Secret
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.images import store
-from veil.runtime.images import registry as registry_module
-from veil.runtime.images.credentials import Logins
-from veil.runtime.images.oci import sha256
-from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.images.registries import Registries
-from veil.runtime.ports import ContainerSpec, ContainerState
-from veil.types import Secret
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.images import store
+from veil.host.runtime.images import registry as registry_module
+from veil.host.runtime.images.credentials import Logins
+from veil.host.runtime.images.oci import sha256
+from veil.host.runtime.images.pull_policy import PullPolicy
+from veil.host.runtime.images.registries import Registries
+from veil.host.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime
 

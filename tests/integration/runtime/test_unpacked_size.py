@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.images import snapshots
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import EXAMPLES_IMAGE
-from veil.runtime.machine.disk_use import FILE_LEAST_BYTES, tree_bytes
-from veil.runtime.ports import ContainerSpec, ContainerState
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.images import snapshots
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import EXAMPLES_IMAGE
+from veil.host.runtime.machine.disk_use import FILE_LEAST_BYTES, tree_bytes
+from veil.host.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime
 

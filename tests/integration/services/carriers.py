@@ -16,20 +16,20 @@ import dns.query
 from bench.mesh.wires import Wire
 from tests.integration.agent.company import at
 from tests.waiting import ENOUGH_S
-from veil.agent.network.firewall import Attached
-from veil.agent.network.networks import networks_in
-from veil.agent.network.own_block import OwnBlock
-from veil.agent.plan.network_spec import Network
-from veil.identity import Identity
-from veil.services.pod_addresses import block_at
-from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import issue_ticket
-from veil.settings.values import USUAL_POD_NETWORK
-from veil.types import ClusterId, Generation, ReplicaKey, Secret
-from veil.wire.codec import encode
-from veil.wire.network_policies import NamespacePolicies
-from veil.wire.objects import object_id
+from veil.base.identity import Identity
+from veil.base.settings.values import USUAL_POD_NETWORK
+from veil.base.types import ClusterId, Generation, ReplicaKey, Secret
+from veil.host.agent.network.firewall import Attached
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.network.own_block import OwnBlock
+from veil.host.agent.plan.network_spec import Network
+from veil.host.services.pod_addresses import block_at
+from veil.host.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import issue_ticket
+from veil.model.wire.codec import encode
+from veil.model.wire.network_policies import NamespacePolicies
+from veil.model.wire.objects import object_id
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"
@@ -78,7 +78,7 @@ class Node:
         (nobody := self.directory / "resolv.conf").touch()
         with self.wire.inside():
             command = ["unshare", "--mount", "sh", "-c", f'mount --bind {nobody} /etc/resolv.conf && exec "$@"', "sh"]
-            command += [sys.executable, "-m", "veil.services.carrier.process", str(self.directory / STATE)]
+            command += [sys.executable, "-m", "veil.host.services.carrier.process", str(self.directory / STATE)]
             command += [str(self.directory / "peer.key"), GATEWAY, f"0.0.0.0:{DOOR}"]
             self.processes.append(subprocess.Popen(command))
 

@@ -15,16 +15,16 @@ from msgspec import structs
 
 from tests.doubles.ports import free_port
 from tests.waiting import until
-from veil.identity import Identity
-from veil.services import proxy
-from veil.services.carrier.connections import Connections
-from veil.services.carrier.lookups import Lookups
-from veil.services.carrier.outgoing import Outgoing
-from veil.services.carrier.sites import Sites
-from veil.services.meeting import Meetings
-from veil.services.state import CarrierState, Certificate, Replica, ServedInstance, Service, ServiceBackend, Site, SiteRoute
-from veil.types import ClusterId, Generation, ReplicaKey, Secret
-from veil.wire.objects import object_id
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, Generation, ReplicaKey, Secret
+from veil.host.services import proxy
+from veil.host.services.carrier.connections import Connections
+from veil.host.services.carrier.lookups import Lookups
+from veil.host.services.carrier.outgoing import Outgoing
+from veil.host.services.carrier.sites import Sites
+from veil.host.services.meeting import Meetings
+from veil.host.services.state import CarrierState, Certificate, Replica, ServedInstance, Service, ServiceBackend, Site, SiteRoute
+from veil.model.wire.objects import object_id
 
 WEB = object_id("shop", "web")
 ME = Identity(Secret(b"m" * 32))

@@ -17,9 +17,9 @@ from bench.mesh.wires import Wire
 from tests.integration.agent.company import REFUSED, SILENT, Company, company, reach
 from tests.integration.services.carriers import ASKED, DOOR, ECHO, PLUGINS, PORT, SECRET, Node, Sniffer, ask, echo, receive_all
 from tests.waiting import ENOUGH_S
-from veil.services.carrier.resolver import bound
-from veil.types import PeerId
-from veil.wire.network_policies import NamespacePolicies, PolicyRule, ReadPolicy, RuledWorkload
+from veil.base.types import PeerId
+from veil.host.services.carrier.resolver import bound
+from veil.model.wire.network_policies import NamespacePolicies, PolicyRule, ReadPolicy, RuledWorkload
 
 pytestmark = [
     pytest.mark.runtime,

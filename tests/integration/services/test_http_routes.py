@@ -14,10 +14,10 @@ from msgspec import structs
 
 from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import Machine
-from veil.manifest.validation.validate import read
-from veil.node.sites.planning import plan_sites
-from veil.services.carrier.sites import PROGRAM
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.features.web_sites.planning import plan_sites
+from veil.host.services.carrier.sites import PROGRAM
+from veil.model.manifest.validation.validate import read
 
 pytestmark = [
     pytest.mark.runtime,

@@ -13,8 +13,8 @@ import pytest
 from bench.mesh.nat_wires import lacks, nat_wires
 from bench.mesh.wires import Wire
 from tests.integration.services.carriers import CLUSTER, DOOR, ECHO, PLUGINS, SECRET, Node, Sniffer, ask, echo, receive_all
-from veil.services.meeting import make_token
-from veil.services.state import Meeting, ServiceAddress
+from veil.host.services.meeting import make_token
+from veil.host.services.state import Meeting, ServiceAddress
 
 pytestmark = [
     pytest.mark.runtime,

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from veil.services.carrier.datagrams import ADDRESS_CACHE_S, Sockets
+from veil.host.services.carrier.datagrams import ADDRESS_CACHE_S, Sockets
 
 DEADLINE_S = 60.0
 

@@ -17,19 +17,19 @@ from bench.mesh.wires import Wire
 from tests.integration.agent.company import ROUTER, Company, at, company
 from tests.integration.services.resolver import SITE, WIKI, Resolver
 from tests.waiting import ENOUGH_S, until
-from veil.agent.network.firewall import Attached
-from veil.agent.network.networks import networks_in
-from veil.agent.plan.network_spec import Network
-from veil.identity import Identity
-from veil.runtime.daemon import cgroup_of
-from veil.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
-from veil.runtime.machine.detached import read_record
-from veil.runtime.machine.leftovers import remove_cgroups
-from veil.services.addresses import NAMES_PORT
-from veil.services.carrier.process import CurrentLookups
-from veil.services.carrier.resolver import NameResolver
-from veil.services.state import RECORDS, STATE, ServedInstance, StateFile
-from veil.services.supervisor import LIMITS, CarrierSupervisor
+from veil.base.identity import Identity
+from veil.host.agent.network.firewall import Attached
+from veil.host.agent.network.networks import networks_in
+from veil.host.agent.plan.network_spec import Network
+from veil.host.runtime.daemon import cgroup_of
+from veil.host.runtime.machine.cgroups import CgroupLimits, missing_limits, set_limits
+from veil.host.runtime.machine.detached import read_record
+from veil.host.runtime.machine.leftovers import remove_cgroups
+from veil.host.services.addresses import NAMES_PORT
+from veil.host.services.carrier.process import CurrentLookups
+from veil.host.services.carrier.resolver import NameResolver
+from veil.host.services.state import RECORDS, STATE, ServedInstance, StateFile
+from veil.host.services.supervisor import LIMITS, CarrierSupervisor
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"
@@ -124,7 +124,7 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
     await node.running.close()
     assert node.processes() == [first], "there is somebody to serve"
 
-    monkeypatch.setattr("veil.services.supervisor._version", lambda: "another")
+    monkeypatch.setattr("veil.host.services.supervisor._version", lambda: "another")
     newer = Node(node.directory)
     await newer.networks.prepare(Network(home=newer.networks.home("team-a-db"), namespace="team-a", names=("db",)))
     await newer.running.sync()

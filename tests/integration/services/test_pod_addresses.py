@@ -13,7 +13,7 @@ from bench.mesh.wires import Wire
 from tests.integration.agent.company import REFUSED, Company, company, reach
 from tests.integration.services.carriers import DOOR, PORT, Node
 from tests.waiting import ENOUGH_S, until
-from veil.wire.network_policies import NamespacePolicies, ReadPolicy, RuledWorkload
+from veil.model.wire.network_policies import NamespacePolicies, ReadPolicy, RuledWorkload
 
 pytestmark = [
     pytest.mark.runtime,

@@ -23,11 +23,11 @@ from tests.integration.held import HELD_DEADLINE_S, held
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
 from tests.waiting import ENOUGH_S, until
 from veil.errors import ContainerFailed
-from veil.runtime.machine.programs import search_path
-from veil.services import proxy
-from veil.services.carrier import haproxy, outgoing, sites
-from veil.services.carrier.sites import PROGRAM, Sites
-from veil.services.state import Certificate, SiteRoute
+from veil.host.runtime.machine.programs import search_path
+from veil.host.services import proxy
+from veil.host.services.carrier import haproxy, outgoing, sites
+from veil.host.services.carrier.sites import PROGRAM, Sites
+from veil.host.services.state import Certificate, SiteRoute
 
 pytestmark = [
     pytest.mark.runtime,

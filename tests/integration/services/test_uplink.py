@@ -17,19 +17,19 @@ from tests.doubles.holders import ShownHolders
 from tests.integration.agent.company import INTERNET, REFUSED, Company, at, company, reach, run
 from tests.integration.services.carriers import CLUSTER, DOOR, HOME, Node
 from tests.waiting import ENOUGH_S, until
-from veil.agent.plan.network_spec import Network
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Generation, ReplicaKey
 from veil.errors import Forbidden, MeshUnavailable, NotFound
-from veil.identity import Identity, peer_id_text
+from veil.host.agent.plan.network_spec import Network
+from veil.host.services.meeting import make_token
+from veil.host.services.relay import Stream
+from veil.host.services.state import Meeting, ServiceAddress, Uplink
+from veil.host.services.uplink_requests import request_uplink
+from veil.host.uplink.frames import CATCH_ALL, PORTS, TCP, UDP, FlowTarget, OpenPorts, ports_in
+from veil.host.uplink.multiplexer import Multiplexer
+from veil.host.uplink.sockets import connected, new_socket
+from veil.model.wire.objects import object_id
 from veil.node.peers.uplinks import HomeUplinks
-from veil.services.meeting import make_token
-from veil.services.relay import Stream
-from veil.services.state import Meeting, ServiceAddress, Uplink
-from veil.services.uplink_requests import request_uplink
-from veil.types import Generation, ReplicaKey
-from veil.uplink.frames import CATCH_ALL, PORTS, TCP, UDP, FlowTarget, OpenPorts, ports_in
-from veil.uplink.multiplexer import Multiplexer
-from veil.uplink.sockets import connected, new_socket
-from veil.wire.objects import object_id
 
 pytestmark = [
     pytest.mark.runtime,

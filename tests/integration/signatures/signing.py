@@ -23,7 +23,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from tests.integration.signatures.authorities import Authorities
-from veil.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, architecture, sha256
+from veil.host.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, architecture, sha256
 
 INSTALLED = Path(__file__).resolve().parents[3] / ".setup" / "cosign" / "bin"
 ISSUER = "https://login.example.org"

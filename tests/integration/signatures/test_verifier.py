@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from tests.integration.signatures.signing import INSTALLED, ISSUER, SigningSite, signing_site
-from veil.runtime.images.credentials import RegistryLogin
-from veil.runtime.images.oci import MANIFEST_TYPES, sha256
-from veil.runtime.images.registries import Registries
-from veil.signatures.cosign import Cosign
-from veil.signatures.signers import ImageSigner, identity_signer, read_signer
-from veil.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
-from veil.types import Secret, SystemClock
+from veil.base.types import Secret, SystemClock
+from veil.host.runtime.images.credentials import RegistryLogin
+from veil.host.runtime.images.oci import MANIFEST_TYPES, sha256
+from veil.host.runtime.images.registries import Registries
+from veil.host.signatures.cosign import Cosign
+from veil.host.signatures.signers import ImageSigner, identity_signer, read_signer
+from veil.host.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
 
 ANN = "ann@example.org"
 UNSIGNED = SignatureVerdict(None, "it has no signature")

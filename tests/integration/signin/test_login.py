@@ -9,12 +9,12 @@ import pytest
 
 from tests.oidc.office import ROOT, VEIL, Office
 from tests.oidc.provider import ADA, RunningProvider
+from veil.base.settings.groups import OidcSettings
 from veil.cli.signin.trust import trusted_authority
 from veil.client import kubeconfig
 from veil.client.authorities import fingerprint_of
 from veil.client.blocking import token_config
 from veil.errors import Untrusted
-from veil.settings.groups import OidcSettings
 
 HELM = shutil.which("helm") or shutil.which("helm", path=str(ROOT / ".setup" / "clients" / "helm" / "bin"))
 

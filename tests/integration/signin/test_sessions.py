@@ -11,13 +11,13 @@ from tests.doubles.calls import calls
 from tests.oidc.office import WAY_BACK, Office
 from tests.oidc.provider import ADA, RunningProvider, agree
 from tests.waiting import ENOUGH_S
+from veil.api.signin.people import FROM_ADDRESS, SESSION_S, UNRENEWED_S
+from veil.api.signin.provider import ANSWER_MAX_BYTES, READ_AGAIN_S, OidcProvider
+from veil.api.signin.sign_ins import OUTAGE_DAYS_MAX
+from veil.base.settings.groups import OidcSettings
 from veil.client import sign_in
 from veil.client.kinds import WORKLOADS
 from veil.errors import InvalidInput, Refused, Unavailable
-from veil.settings.groups import OidcSettings
-from veil.signin.people import FROM_ADDRESS, SESSION_S, UNRENEWED_S
-from veil.signin.provider import ANSWER_MAX_BYTES, READ_AGAIN_S, OidcProvider
-from veil.signin.sign_ins import OUTAGE_DAYS_MAX
 
 DOWN = {"path": "/"}
 

@@ -12,7 +12,7 @@ from tests.kubernetes.stories import grounds as made
 from tests.kubernetes.stories.member import NAME, ClusterOperator
 from tests.kubernetes.stories.tenant import Tenant
 from tests.kubernetes.stories.waiting import until
-from veil.pods.marks import PodRole
+from veil.features.kubernetes_member.marks import PodRole
 
 STORY_DEADLINE_S = 1800
 """The first one also builds the image and both clusters."""

@@ -18,7 +18,7 @@ from bench.mesh.wires import Wire
 from tests.organisations.reader import PATH, Reader
 from tests.storms.chain import Chain
 from tests.storms.cluster import Cluster, found, machines
-from veil.wire.policy import NEW_CLUSTER
+from veil.model.wire.policy import NEW_CLUSTER
 
 PLAIN = ("anna", "ben")
 """The fewest that still place a replica while the third member is away. The first owns the namespace `default`."""

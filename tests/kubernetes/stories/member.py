@@ -15,9 +15,9 @@ from bench.kubernetes.storage import STORAGE_CLASS
 from tests.kubernetes.stories.grounds import ASK_FREELY, Grounds
 from tests.kubernetes.stories.waiting import until
 from tests.organisations.reader import Typed
-from veil.pods.marks import PodRole
-from veil.settings.loading import read_env_file
-from veil.types import Obj
+from veil.base.settings.loading import read_env_file
+from veil.base.types import Obj
+from veil.features.kubernetes_member.marks import PodRole
 
 PAGE = "how-to/join-with-a-kubernetes-cluster.md"
 NAME = "campus"

@@ -9,10 +9,10 @@ import psutil
 
 from tests.kubernetes.stories.grounds import Grounds
 from tests.kubernetes.stories.waiting import until
+from veil.base.types import Obj
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CLAIMS, EVENTS, INGRESSES, INSTANCES, NODES, PLACEMENTS, WORKLOADS, Resource
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.types import Obj
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 
 GRACE_S = 2
 SERVE = """

@@ -13,8 +13,8 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, NAMESPACE, PAGE_DEADLINE_S, ClusterOperator
 from tests.kubernetes.stories.tenant import Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import until
-from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import NODES
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 
 def test_others_see_one_node_without_an_address(joined: ClusterOperator, tenant: Tenant) -> None:

@@ -11,8 +11,8 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, ClusterOperator
 from tests.kubernetes.stories.tenant import SERVE, Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import until
+from veil.base.types import Obj
 from veil.client.kinds import CLAIMS
-from veil.types import Obj
 
 pytestmark = pytest.mark.usefixtures("member")
 

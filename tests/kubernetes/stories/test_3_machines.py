@@ -4,7 +4,7 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, ClusterOperator
 from tests.kubernetes.stories.tenant import CHEAPEST, Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import until
-from veil.pods.marks import PodRole
+from veil.features.kubernetes_member.marks import PodRole
 
 
 def test_a_drain_moves_the_pod_without_a_new_round(member: ClusterOperator, tenant: Tenant) -> None:

@@ -6,7 +6,7 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, ClusterOperator
 from tests.kubernetes.stories.tenant import CHEAPEST, Tenant, workload
 from tests.kubernetes.stories.waiting import until
-from veil.pods.marks import PodRole
+from veil.features.kubernetes_member.marks import PodRole
 
 GPU = "example.org/gpu"
 """A machine only advertises it: no device stands behind it."""

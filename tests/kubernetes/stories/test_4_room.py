@@ -9,8 +9,8 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, ClusterOperator, requested_milli
 from tests.kubernetes.stories.tenant import CHEAPEST, Tenant, copies, workload
 from tests.kubernetes.stories.waiting import until
-from veil.pods.marks import PodRole
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.features.kubernetes_member.marks import PodRole
 
 QUOTA_MILLI = 2000
 """As on the page."""

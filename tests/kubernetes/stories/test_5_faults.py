@@ -7,8 +7,8 @@ from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, ClusterOperator
 from tests.kubernetes.stories.tenant import CHEAPEST, GRACE_S, Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import throughout, until
-from veil.placement.settings import DEV
-from veil.pods.marks import PodRole
+from veil.features.kubernetes_member.marks import PodRole
+from veil.secrecy.placement.settings import DEV
 
 AWAY_S = 60.0
 TWICE_MAX_S = 2 * DEV.lease_s + GRACE_S

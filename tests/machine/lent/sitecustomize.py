@@ -13,6 +13,6 @@ def make_on_the_host(*arguments: object) -> object:
 
 
 if sys.orig_argv[2:4] == ["node", "run"]:
-    from veil.fhe.pads import batch
+    from veil.secrecy.fhe.pads import batch
 
     batch.make = make_on_the_host

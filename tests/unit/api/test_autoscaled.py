@@ -3,9 +3,9 @@
 from tests.doubles.api import a_workload
 from tests.unit.node.world import World
 from veil.api.autoscaled import warn_of_homes, with_count
-from veil.channel.remarks import remarks_heard
-from veil.manifest.autoscalers import KIND
-from veil.manifest.withheld import WITHHELD
+from veil.cluster.channel.remarks import remarks_heard
+from veil.model.manifest.autoscalers import KIND
+from veil.model.manifest.withheld import WITHHELD
 
 
 def test_a_node_that_cannot_read_an_autoscaler_keeps_the_number() -> None:

@@ -8,13 +8,13 @@ import aiohttp
 import pytest
 
 from tests.doubles.api import FakeNode
-from tests.unit.console.tab import Tab
+from tests.unit.api.console.tab import Tab
 from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ensure_certificates, server_context
+from veil.api.console.guards import KEY_HEADER
+from veil.api.console.server import Console
+from veil.base.types import SystemClock
 from veil.client.kinds import WORKLOADS
-from veil.console.guards import KEY_HEADER
-from veil.console.server import Console
-from veil.types import SystemClock
 
 
 async def code(port: int, request: bytes, trusted: ssl.SSLContext | None = None) -> int:

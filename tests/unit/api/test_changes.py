@@ -7,6 +7,7 @@ import pytest
 from tests.doubles.api import FakeNode
 from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress
 from veil.api.changes import RULES
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import (
     CONFIGMAPS,
@@ -19,11 +20,10 @@ from veil.client.kinds import (
     Resource,
 )
 from veil.errors import Forbidden, ManifestInvalid
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.steering import PLACES
-from veil.manifest.validation.validate import validate_object
-from veil.manifest.withheld import WITHHELD, spec_without
-from veil.types import Obj
+from veil.model.manifest.schemas import ANCHORED_KINDS
+from veil.model.manifest.steering import PLACES
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.manifest.withheld import WITHHELD, spec_without
 
 ALLOW_LIST = "nginx.ingress.kubernetes.io/whitelist-source-range"
 BOTH_INGRESSES = pytest.mark.parametrize("resource", [INGRESSES, NETWORKING_INGRESSES], ids=lambda one: one.group)

@@ -8,21 +8,21 @@ import pytest
 
 from tests.doubles.api import FakeNode
 from tests.doubles.manifests import a_claim, an_ingress
-from tests.unit.manifest.kubernetes.charts import at, manifest, ours, plain, pod_in
+from tests.unit.model.manifest.kubernetes.charts import at, manifest, ours, plain, pod_in
 from veil.api import field_managers
 from veil.api.discovery import documents
 from veil.api.kinds import KINDS
 from veil.api.validation import admissible, check_metadata
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import CORE_SERVICES, DEPLOYMENTS, INGRESSES, Resource
 from veil.errors import ManifestInvalid, NotFound, VeilError
-from veil.manifest.kubernetes.cronjobs import workload_for
-from veil.manifest.kubernetes.forms import form_of
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import read, validate_object
-from veil.manifest.withheld import WITHHELD
-from veil.rollout.names import TEMPLATE_GENERATION
-from veil.types import Obj
+from veil.model.manifest.kubernetes.cronjobs import workload_for
+from veil.model.manifest.kubernetes.forms import form_of
+from veil.model.manifest.schemas import ANCHORED_KINDS
+from veil.model.manifest.validation.validate import read, validate_object
+from veil.model.manifest.withheld import WITHHELD
+from veil.model.rollout.names import TEMPLATE_GENERATION
 
 APPARMOR, ENFORCE = "container.apparmor.security.beta.kubernetes.io/a", "pod-security.kubernetes.io/enforce"
 NO_NETWORK = {"veil.dev/network": "none"}

@@ -16,7 +16,6 @@ from tests.doubles.api import FakeNode, a_node, an_instance
 from tests.doubles.calls import calls
 from tests.doubles.clocks import HandClock
 from tests.waiting import ENOUGH_S, until
-from veil.access.authorizer import Authorizer
 from veil.api.access import reviews
 from veil.api.access.authentication import ensure_token
 from veil.api.access.certifying import SERVER_DAYS
@@ -27,13 +26,14 @@ from veil.api.ports import Caller
 from veil.api.server import bind_private
 from veil.api.status import Rejected
 from veil.api.streams import logs as api_logs
+from veil.base.types import Address, LogOptions, SystemClock
 from veil.client import requests
 from veil.client.api import ApiClient
 from veil.client.blocking import BlockingClient, token_config
 from veil.client.kinds import CORE_NODES, EVENTS, INSTANCES, NODES, PLACEMENTS, PODS, WORKLOADS
 from veil.client.requests import Call
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, NodeUnavailable, NotFound, Untrusted, VeilError
-from veil.types import Address, LogOptions, SystemClock
+from veil.secrecy.access.authorizer import Authorizer
 
 
 def on_day(days: float) -> HandClock:

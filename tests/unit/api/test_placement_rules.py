@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
-from tests.unit.manifest.kubernetes.charts import (
+from tests.unit.model.manifest.kubernetes.charts import (
     ARCH,
     HOST,
     ORGANISATION,
@@ -22,19 +22,19 @@ from tests.unit.manifest.kubernetes.charts import (
     spread,
     term,
 )
-from tests.unit.objects.world import World, cluster
+from tests.unit.secrecy.objects.world import World, cluster
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
 from veil.api.verbs import Verbs, Written
+from veil.base.types import Obj, SystemClock, SystemRandom
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid
-from veil.manifest.validation.validate import read
-from veil.types import Obj, SystemClock, SystemRandom
-from veil.wire import compatibility
-from veil.wire.compatibility import ANY_VERSION, Release
-from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
-from veil.wire.placement_rules import Apart
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.model.manifest.validation.validate import read
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import ANY_VERSION, Release
+from veil.model.wire.objects import KINDS, Envelope, object_id, read_envelope
+from veil.model.wire.placement_rules import Apart
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 
 RAISE = "veil policy set --least-version 0.6.0"
 

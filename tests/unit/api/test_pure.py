@@ -17,6 +17,7 @@ from veil.api.kubernetes.tables import age, cell, table
 from veil.api.status import Rejected, status_of
 from veil.api.targets import parse_options, parse_target
 from veil.api.validation import admissible
+from veil.base.types import Address, Digest, Generation, Obj, Shard, Term
 from veil.client.answers import error_of_status, warning_header, warning_of
 from veil.errors import (
     Conflict,
@@ -29,23 +30,22 @@ from veil.errors import (
     NotFound,
     VeilError,
 )
-from veil.kube_rules import patches
-from veil.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels, selector
-from veil.manifest.schemas import KINDS as SCHEMA_KINDS
-from veil.manifest.schemas import schema
-from veil.manifest.validation.validate import default
-from veil.objects.assemble import assemble
-from veil.objects.canonical import make_envelope
-from veil.objects.placements import placements
-from veil.objects.split import split
-from veil.rollout.instance import STOPPED, desired_of, new_instance
-from veil.rollout.plan import next_step
-from veil.rollout.state import Observed, RolloutStep
-from veil.store.objects import Gone
-from veil.store.rows import LogRow, ObjectRow
-from veil.types import Address, Digest, Generation, Obj, Shard, Term
-from veil.wire.objects import Body
-from veil.wire.placement.rounds import LeafBatch
+from veil.model.kube_rules import patches
+from veil.model.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels, selector
+from veil.model.manifest.schemas import KINDS as SCHEMA_KINDS
+from veil.model.manifest.schemas import schema
+from veil.model.manifest.validation.validate import default
+from veil.model.rollout.instance import STOPPED, desired_of, new_instance
+from veil.model.rollout.plan import next_step
+from veil.model.rollout.state import Observed, RolloutStep
+from veil.model.store.objects import Gone
+from veil.model.store.rows import LogRow, ObjectRow
+from veil.model.wire.objects import Body
+from veil.model.wire.placement.rounds import LeafBatch
+from veil.secrecy.objects.assemble import assemble
+from veil.secrecy.objects.canonical import make_envelope
+from veil.secrecy.objects.placements import placements
+from veil.secrecy.objects.split import split
 
 # selectors
 

@@ -12,29 +12,29 @@ import yaml
 from msgspec.structs import replace
 
 from tests.doubles.api import FakeNode
-from tests.unit.objects.world import World, cluster, envelope_of, introduce, valid
-from veil.access.role_book import RoleBook
+from tests.unit.secrecy.objects.world import World, cluster, envelope_of, introduce, valid
 from veil.api.kinds import KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.server import ApiServer
 from veil.api.validation import as_stored
 from veil.api.verbs import STRATEGIC
+from veil.base.types import Digest, Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import DEPLOYMENTS, Resource
-from veil.gitops.cluster import Cluster
-from veil.gitops.owner import OWNER, mark
-from veil.gitops.plan import DescribedObject, Facts, plan
-from veil.gitops.trials import Trials
-from veil.manifest.kubernetes.deployments import workload_of
-from veil.manifest.validation.validate import validate_object
-from veil.manifest.values.container_resources import RESERVED_ONLY
-from veil.objects.canonical import Admitted
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.rollout.names import TEMPLATE_GENERATION
-from veil.types import Digest, Obj
-from veil.wire.needs import ContainerResources
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.features.gitops.cluster import Cluster
+from veil.features.gitops.owner import OWNER, mark
+from veil.features.gitops.plan import DescribedObject, Facts, plan
+from veil.features.gitops.trials import Trials
+from veil.model.manifest.kubernetes.deployments import workload_of
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.manifest.values.container_resources import RESERVED_ONLY
+from veil.model.rollout.names import TEMPLATE_GENERATION
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
+from veil.secrecy.access.role_book import RoleBook
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
 
 RICH: list[Obj] = yaml.load(Path(__file__).with_name("rich_manifests.yaml").read_text(), yaml.CSafeLoader)
 

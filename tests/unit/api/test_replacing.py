@@ -5,13 +5,13 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import a_workload
-from tests.unit.objects.world import valid
+from tests.unit.secrecy.objects.world import valid
 from veil.api.changes import RULES
-from veil.manifest.schemas import schema
-from veil.objects.canonical import make_envelope
-from veil.types import Obj
-from veil.wire.codec import encode, sha256
-from veil.wire.objects import same_template
+from veil.base.types import Obj
+from veil.model.manifest.schemas import schema
+from veil.model.wire.codec import encode, sha256
+from veil.model.wire.objects import same_template
+from veil.secrecy.objects.canonical import make_envelope
 
 ORDERED = {"ordered": True}
 TO_END = {"template": {**a_workload()["spec"]["template"], "restartPolicy": "Never"}}

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import WORKLOADS
 from veil.client.requests import Call
 from veil.errors import NotFound
-from veil.types import Obj
 
 
 class FakeRounds:

@@ -8,19 +8,19 @@ import pytest
 from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
-from tests.unit.objects.world import World, cluster
+from tests.unit.secrecy.objects.world import World, cluster
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
 from veil.api.verbs import Verbs, Written
+from veil.base.types import Obj, SystemClock, SystemRandom
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid
-from veil.manifest.validation.validate import validate_object
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.rollout.instance import desired_of
-from veil.types import Obj, SystemClock, SystemRandom
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.rollout.instance import desired_of
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
 
 YOU, OPTIONS = Caller(name="you"), Options(manager="veil")
 

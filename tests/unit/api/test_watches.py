@@ -20,9 +20,9 @@ from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, INSTANCES, STATEFULSETS, WORKLOADS, Obj, Resource
 from veil.client.requests import Call
 from veil.errors import Conflict, InvalidInput
-from veil.kube_rules.selectors import lasting, selector
-from veil.manifest.ending import RECORD
-from veil.rollout.instance import PLAN_HEADER
+from veil.model.kube_rules.selectors import lasting, selector
+from veil.model.manifest.ending import RECORD
+from veil.model.rollout.instance import PLAN_HEADER
 
 
 class Listener:

@@ -10,9 +10,9 @@ import pytest
 
 from bench.applications.checked import check, objects, sets
 from bench.applications.stand_ins import StandIns
-from veil.agent.probing.grpc_health import serves
-from veil.manifest.parse import documents
-from veil.runtime.images.busybox import busybox_layer, write_image
+from veil.host.agent.probing.grpc_health import serves
+from veil.host.runtime.images.busybox import busybox_layer, write_image
+from veil.model.manifest.parse import documents
 
 
 def test_there_are_30() -> None:

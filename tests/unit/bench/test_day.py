@@ -7,7 +7,7 @@ import pytest
 from bench.day.__main__ import main
 from bench.day.replicas import Replicas
 from bench.day.timeline import Timeline
-from veil.types import Generation, ObjectId, PeerId, ReplicaKey
+from veil.base.types import Generation, ObjectId, PeerId, ReplicaKey
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from bench.gitops import INTERVAL_S, Figure, show, source
-from veil.manifest.validation.validate import validate_object
+from veil.model.manifest.validation.validate import validate_object
 
 QUOTED = "first_sync_300_s, unchanged_sync_ms_cpu, change_to_running_s, objects_per_s"
 

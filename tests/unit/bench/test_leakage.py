@@ -21,12 +21,12 @@ from bench.leakage.spreading import EACH_NODE, Spreading
 from bench.leakage.takeovers import Successor
 from bench.packing.load import Floats, Ints, history
 from bench.packing.replicas import by_marks
-from veil.placement.coordinator.offers import OffersApart
-from veil.placement.rules.apart import DomainRule, Tally
-from veil.placement.rules.policies import APART
-from veil.types import PeerId
-from veil.wire.placement_rules import Apart
-from veil.wire.policy import ClusterPolicy
+from veil.base.types import PeerId
+from veil.model.wire.placement_rules import Apart
+from veil.model.wire.policy import ClusterPolicy
+from veil.secrecy.placement.coordinator.offers import OffersApart
+from veil.secrecy.placement.rules.apart import DomainRule, Tally
+from veil.secrecy.placement.rules.policies import APART
 
 ONE, EIGHT = 0.25, (1.20, 1.35)
 """Bits of free cpu and memory, of some 5, that a tenant learns among 16 nodes after one decision and after eight."""

@@ -19,11 +19,11 @@ from bench.packing.marks import marked
 from bench.packing.policies import Exact
 from bench.packing.replicas import fill, simulate_replicas
 from bench.packing.sim import simulate
-from veil.fhe.circuits.clear import result_of
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.placement.coordinator.offers import Offers
-from veil.placement.rules.policies import FILL
-from veil.types import PeerId
+from veil.base.types import PeerId
+from veil.secrecy.fhe.circuits.clear import result_of
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.placement.coordinator.offers import Offers
+from veil.secrecy.placement.rules.policies import FILL
 
 LIKELY = np.array([0.1, 0.15, 0.2, 0.05, 0.2, 0.3])
 """How likely each score is of another node."""

@@ -11,11 +11,11 @@ from bench.packing import __main__ as packing
 from bench.packing.load import LOADS, MIXES, RESOURCES, History, Ints, history
 from bench.packing.policies import Encoded, Exact
 from bench.packing.sim import simulate
-from veil.fhe.circuits import clear, layout
-from veil.fhe.circuits.choose_clear import choose
-from veil.fhe.circuits.spec import Profile
-from veil.fhe.encoding import INFEASIBLE_LEVEL, Name, default_encoding
-from veil.types import Figures
+from veil.base.types import Figures
+from veil.secrecy.fhe.circuits import clear, layout
+from veil.secrecy.fhe.circuits.choose_clear import choose
+from veil.secrecy.fhe.circuits.spec import Profile
+from veil.secrecy.fhe.encoding import INFEASIBLE_LEVEL, Name, default_encoding
 
 SEED = 7
 

@@ -7,24 +7,24 @@ from pathlib import Path
 import pytest
 
 from bench.rounds import STEPS, Trial, read_steps, take_steps
-from tests.unit.placement.simulator.cluster import Cluster
+from tests.unit.secrecy.placement.simulator.cluster import Cluster
 from veil.node.log_lines import TEXT
 
 LOGS = """\
-2026-01-02 03:04:05,000 INFO    veil.placement.coordinator.round: round 11111111 opened
-2026-01-02 03:04:05,100 INFO    veil.placement.coordinator.round: round 11111111: no eligible node has room for it
-2026-01-02 03:04:06,000 INFO    veil.placement.coordinator.round: round 2a2a2a2a opened
-2026-01-02 03:04:06,100 INFO    veil.placement.coordinator.round: round 2a2a2a2a committed
-2026-01-02 03:04:06,200 INFO    veil.placement.committee.member: round 2a2a2a2a checked
-2026-01-02 03:04:06,250 INFO    veil.placement.committee.member: round 2a2a2a2a checked
-2026-01-02 03:04:07,000 INFO    veil.placement.service: round 2a2a2a2a evaluated in 0.70 s
-2026-01-02 03:04:07,200 INFO    veil.placement.service: round 2a2a2a2a evaluated in 0.90 s
-2026-01-02 03:04:07,210 INFO    veil.placement.committee.member: round 2a2a2a2a released
-2026-01-02 03:04:07,220 INFO    veil.placement.coordinator.round: round 2a2a2a2a decided
-2026-01-02 03:04:07,300 INFO    veil.placement.winner.candidate: round 2a2a2a2a: 1 of 1 accepted
-2026-01-02 03:04:07,400 INFO    veil.placement.coordinator.coordinator: round 2a2a2a2a appended
-2026-01-02 03:04:07,450 INFO    veil.placement.winner.holdings: round 2a2a2a2a bound
-2026-01-02 03:04:09,000 INFO    veil.placement.coordinator.round: round 33333333 opened
+2026-01-02 03:04:05,000 INFO    veil.secrecy.placement.coordinator.round: round 11111111 opened
+2026-01-02 03:04:05,100 INFO    veil.secrecy.placement.coordinator.round: round 11111111: no eligible node has room for it
+2026-01-02 03:04:06,000 INFO    veil.secrecy.placement.coordinator.round: round 2a2a2a2a opened
+2026-01-02 03:04:06,100 INFO    veil.secrecy.placement.coordinator.round: round 2a2a2a2a committed
+2026-01-02 03:04:06,200 INFO    veil.secrecy.placement.committee.member: round 2a2a2a2a checked
+2026-01-02 03:04:06,250 INFO    veil.secrecy.placement.committee.member: round 2a2a2a2a checked
+2026-01-02 03:04:07,000 INFO    veil.secrecy.placement.service: round 2a2a2a2a evaluated in 0.70 s
+2026-01-02 03:04:07,200 INFO    veil.secrecy.placement.service: round 2a2a2a2a evaluated in 0.90 s
+2026-01-02 03:04:07,210 INFO    veil.secrecy.placement.committee.member: round 2a2a2a2a released
+2026-01-02 03:04:07,220 INFO    veil.secrecy.placement.coordinator.round: round 2a2a2a2a decided
+2026-01-02 03:04:07,300 INFO    veil.secrecy.placement.winner.candidate: round 2a2a2a2a: 1 of 1 accepted
+2026-01-02 03:04:07,400 INFO    veil.secrecy.placement.coordinator.coordinator: round 2a2a2a2a appended
+2026-01-02 03:04:07,450 INFO    veil.secrecy.placement.winner.holdings: round 2a2a2a2a bound
+2026-01-02 03:04:09,000 INFO    veil.secrecy.placement.coordinator.round: round 33333333 opened
 """.splitlines()
 
 

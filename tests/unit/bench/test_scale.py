@@ -8,10 +8,10 @@ import pytest
 
 from bench.scale import steps
 from bench.scale.meter import rounds_in
-from tests.unit.placement.simulator.cluster import Cluster
-from tests.unit.placement.simulator.doubles import GIB
+from tests.unit.secrecy.placement.simulator.cluster import Cluster
+from tests.unit.secrecy.placement.simulator.doubles import GIB
+from veil.base.types import Figures
 from veil.node.log_lines import TEXT
-from veil.types import Figures
 
 
 @pytest.mark.long(in_ci=True)

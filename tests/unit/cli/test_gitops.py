@@ -12,7 +12,7 @@ from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.cli.invocation import CommandWatches, Ran, Veil
 from tests.waiting import until
 from veil.errors import RefNotFound
-from veil.gitops.owner import OWNER, mark
+from veil.features.gitops.owner import OWNER, mark
 
 COMMIT = "4f" * 20
 SECRET = "s3cr3t"

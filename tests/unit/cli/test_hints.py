@@ -3,8 +3,8 @@
 import click
 import pytest
 
-from veil.cli.hints import NAMESPACED, in_namespace
 from veil.cli.main import veil
+from veil.client.command_line.hints import NAMESPACED, in_namespace
 
 
 def test_each_command_gets_the_namespace_before_a_containers_command() -> None:

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-HEAVY = ("aiohttp", "web3", "concrete", "libp2p", "numpy", "jsonschema", "kopf", "grpc", "trio", "rich", "veil.dev", "veil.node")
+HEAVY = ("aiohttp", "web3", "concrete", "libp2p", "numpy", "jsonschema", "kopf", "grpc", "trio", "rich")
+HEAVY += ("veil.cli.dev_cluster", "veil.node")
 
 
 @pytest.mark.parametrize(
@@ -74,7 +75,7 @@ def test_a_node_starts_without_the_libraries_of_rare_work() -> None:
     """They would hold 17 MB for as long as it runs."""
     code = (
         "import sys, veil.cli.nodes.node, veil.node.node\n"
-        "from veil.chain.transactions.signer import LocalSigner; LocalSigner.generate()\n"
+        "from veil.cluster.chain.transactions.signer import LocalSigner; LocalSigner.generate()\n"
         "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'Crypto', 'rich', 'dulwich', 'joserfc'} & {*sys.modules})"
     )
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "set()\n"

@@ -7,11 +7,11 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.cli.connection import NodeConnection
+from veil.base.types import Digest
 from veil.cli.instances.pick_instance import running_instance
-from veil.objects.agreed import cluster_policy, key_epoch
-from veil.types import Digest
-from veil.wire.policy import ClusterPolicy, policy_fields, write_policy
+from veil.client.command_line.connection import NodeConnection
+from veil.model.wire.policy import ClusterPolicy, policy_fields, write_policy
+from veil.secrecy.objects.agreed import cluster_policy, key_epoch
 
 
 @pytest.fixture

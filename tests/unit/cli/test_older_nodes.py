@@ -5,10 +5,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.manifest.kubernetes.charts import REGION, TOGETHER, manifest, spread
+from tests.unit.model.manifest.kubernetes.charts import REGION, TOGETHER, manifest, spread
 from veil.cli.older_nodes import as_known_to
-from veil.manifest.placement import rules_in
-from veil.manifest.validation.validate import read
+from veil.model.manifest.placement import rules_in
+from veil.model.manifest.validation.validate import read
 
 
 @pytest.mark.parametrize(("version", "rules"), [("0.5.0", []), ("0.6.0", ["together", "placement.apart"])])

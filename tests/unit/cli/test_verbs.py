@@ -16,7 +16,7 @@ from tests.waiting import until
 from veil.cli.nodes import cordon
 from veil.client.blocking import BlockingClient
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, InvalidInput, NotFound
-from veil.rollout.status import withheld_status
+from veil.model.rollout.status import withheld_status
 
 
 @pytest.fixture

@@ -11,10 +11,10 @@ from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.calls import calls
 from tests.waiting import until
 from veil.api import watches
-from veil.channel.remarks import remark
 from veil.client import blocking
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import INSTANCES, WORKLOADS
+from veil.cluster.channel.remarks import remark
 from veil.errors import ChainUnavailable, DeadlineExceeded, NodeUnavailable, NotFound
 
 T = TypeVar("T")

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 import yaml
 
+from veil.base.types import Secret
 from veil.client.answers import change_of, error_of
 from veil.client.kinds import CORE_NAMESPACES, INSTANCES, NODES, WORKLOADS, find, of_object
 from veil.client.kubeconfig import KubeConfig, config_path, load, write
 from veil.client.requests import listing, logs, watching
 from veil.errors import ConfigInvalid, Conflict, Forbidden, LimitExceeded, NodeUnavailable, NotFound, VeilError
-from veil.types import Secret
 
 
 def config(**changes: object) -> KubeConfig:

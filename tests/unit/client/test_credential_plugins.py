@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.clocks import START_S, HandClock
+from veil.base.types import rfc3339
 from veil.client.credential_plugins import RENEW_BEFORE_S, CredentialPlugin
 from veil.client.kubeconfig import KubeConfig, load, write
 from veil.errors import ConfigInvalid
-from veil.types import rfc3339
 
 SCRIPT = """echo "$KUBERNETES_EXEC_INFO" >> "$RUNS"
 echo '{"status": {"token": "run-'$(wc -l < "$RUNS")'", "expirationTimestamp": "'$0'"}}'"""

@@ -11,13 +11,13 @@ from tests.unit.client.signs_of_life import wait_long_for_signs_of_life
 from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.api.server import bind_private
+from veil.base.types import Obj, SystemClock
 from veil.client import api, blocking
 from veil.client.api import ApiClient
 from veil.client.blocking import BlockingClient, token_config, unix_config
 from veil.client.kinds import WORKLOADS
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import NodeUnavailable
-from veil.types import Obj, SystemClock
 
 SILENCE_S = 0.2
 CREATED = "hello"

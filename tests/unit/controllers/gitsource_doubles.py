@@ -9,15 +9,15 @@ from copy import deepcopy
 from typing import Any, NamedTuple
 
 from veil.api import field_managers
+from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
-from veil.gitops.build.random_values import RandomFields
-from veil.gitops.build.units import SyncUnit
-from veil.manifest.git_sources import masked, unmasked
-from veil.manifest.kubernetes.shared_names import written_as
-from veil.manifest.validation.validate import default, validate_object
-from veil.manifest.withheld import withheld_from
-from veil.types import Obj
+from veil.features.gitops.build.random_values import RandomFields
+from veil.features.gitops.build.units import SyncUnit
+from veil.model.manifest.git_sources import masked, unmasked
+from veil.model.manifest.kubernetes.shared_names import written_as
+from veil.model.manifest.validation.validate import default, validate_object
+from veil.model.manifest.withheld import withheld_from
 
 API_VERSION = "veil.dev/v1alpha1"
 

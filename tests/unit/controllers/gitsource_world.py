@@ -6,11 +6,11 @@ from typing import Any
 
 from controllers.gitsource import GitSourceController
 from tests.unit.controllers.gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
+from veil.base.types import SystemRandom
 from veil.client.kinds import GITSOURCES
-from veil.gitops.cluster import Cluster
-from veil.gitops.deletion import SourceDeletion
-from veil.gitops.sync import Syncer
-from veil.types import SystemRandom
+from veil.features.gitops.cluster import Cluster
+from veil.features.gitops.deletion import SourceDeletion
+from veil.features.gitops.sync import Syncer
 
 INTERVAL_S = 60.0
 LONG_S = 3000.0

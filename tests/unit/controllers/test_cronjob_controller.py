@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from controllers.cronjob import LOOK_S, CronJobController
+from veil.base.types import Obj
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, ChainUnavailable, NotFound
-from veil.types import Obj
 
 pytestmark = pytest.mark.looptime
 

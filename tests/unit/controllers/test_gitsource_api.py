@@ -11,16 +11,16 @@ from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.doubles.manifests import a_claim, a_pod_owner, with_ending_claims
 from tests.doubles.roles import a_binding, asking
 from tests.unit.controllers.gitsource_doubles import MemoryGit
+from veil.base.types import Obj
 from veil.client.kinds import CLAIMS, GITSOURCES, NAMESPACES, STATEFULSETS, WORKLOADS
 from veil.client.requests import MERGE
-from veil.gitops.cluster import Cluster
-from veil.gitops.editors import AS_EDITOR, is_marked
-from veil.gitops.owned_fields import FROM_GIT, KEPT_NOTES
-from veil.gitops.reports import SyncReport
-from veil.gitops.sync import Syncer
-from veil.manifest.validation.pod_security import ENFORCE
-from veil.manifest.validation.validate import validate_object
-from veil.types import Obj
+from veil.features.gitops.cluster import Cluster
+from veil.features.gitops.editors import AS_EDITOR, is_marked
+from veil.features.gitops.owned_fields import FROM_GIT, KEPT_NOTES
+from veil.features.gitops.reports import SyncReport
+from veil.features.gitops.sync import Syncer
+from veil.model.manifest.validation.pod_security import ENFORCE
+from veil.model.manifest.validation.validate import validate_object
 
 
 class Site:

@@ -9,7 +9,7 @@ import pytest
 from tests.unit.controllers.gitsource_doubles import broken, workload
 from tests.unit.controllers.gitsource_world import INTERVAL_S, LONG_S, Killed, World
 from veil.errors import GitUnavailable, NodeUnavailable
-from veil.gitops.owner import OWNER
+from veil.features.gitops.owner import OWNER
 
 pytestmark = pytest.mark.looptime
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.controllers.gitsource_doubles import API_VERSION, workload
 from tests.unit.controllers.gitsource_world import World
-from veil.types import Obj
+from veil.base.types import Obj
 
 pytestmark = pytest.mark.looptime
 

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from controllers.workload import CREATED_AT_ONCE, ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
+from veil.base.types import Obj, rfc3339
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable, NotFound
-from veil.rollout.instance import new_instance
-from veil.types import Obj, rfc3339
+from veil.model.rollout.instance import new_instance
 
 pytestmark = pytest.mark.looptime
 

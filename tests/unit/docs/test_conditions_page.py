@@ -8,7 +8,7 @@ from tests.unit.docs.reasons import ROOT, reasons
 from veil.cli.diagnosis.explanations import EXPLANATIONS
 
 PAGE = (ROOT / "docs" / "reference" / "conditions.md").read_text()
-SOURCES = ("veil/placement/reasons.py", "veil/agent/status.py", "veil/rollout/status.py")
+SOURCES = ("veil/secrecy/placement/reasons.py", "veil/host/agent/status.py", "veil/model/rollout/status.py")
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -29,7 +29,8 @@ def test_every_condition_of_a_node_is_explained() -> None:
     assert len(named) >= 6
     verdicts = {
         reason
-        for path in (ROOT / "veil" / "node").rglob("*.py")
+        for part in ("node", "features/web_sites", "features/kubernetes_member")
+        for path in (ROOT / "veil" / part).rglob("*.py")
         for reason in re.findall(r'Verdict\(\s*(?:True|False), "(\w+)"', path.read_text())
     }
     assert {"NotInCommittee", "InClass", "EpochMissing"} <= verdicts

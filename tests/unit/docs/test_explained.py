@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from tests.unit.docs.pages import DOCS, PAGES
 from veil.cli.main import veil
 from veil.cli.objects.described_kinds import fields_of, forms_of, kinds
-from veil.manifest.schemas import APPLIED_KINDS, Schema
+from veil.model.manifest.schemas import APPLIED_KINDS, Schema
 
 
 def undescribed(part: Schema, path: str) -> Iterator[str]:

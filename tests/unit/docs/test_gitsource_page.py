@@ -7,7 +7,7 @@ import yaml
 
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause
 from veil.cli.gitops import gitops
-from veil.manifest.validation.validate import read
+from veil.model.manifest.validation.validate import read
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "reference" / "gitsource.md").read_text()

@@ -16,7 +16,7 @@ PROOFS: dict[str, list[str]] = yaml.safe_load((ROOT / "tests" / "unit" / "docs" 
 
 
 def test_every_reason_is_listed_and_has_a_test() -> None:
-    found = reasons("veil/agent/status.py")
+    found = reasons("veil/host/agent/status.py")
     assert len(found) >= 15
     assert not {reason for reason in found if f"`{reason}`" not in CONDITIONS}
     assert not {reason for reason in found if not any("::test_" in proof for proof in PROOFS.get(reason, ()))}
@@ -25,7 +25,7 @@ def test_every_reason_is_listed_and_has_a_test() -> None:
 def test_every_test_that_is_named_for_a_reason_speaks_of_it() -> None:
     """By the reason itself or by its constant, in the test or in what it is parametrized with."""
     silent = set()
-    for reason in reasons("veil/agent/status.py"):
+    for reason in reasons("veil/host/agent/status.py"):
         constant = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", reason).upper()
         sources = [_source(*proof.split("::")) for proof in PROOFS[reason] if "::" in proof]
         if not any(reason in source or constant in source for source in sources):

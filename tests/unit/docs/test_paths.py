@@ -15,8 +15,8 @@ def test_every_path_that_a_page_names_exists() -> None:
     assert not {(page, path) for page, path in named if not any(ROOT.glob(path))}
 
 
-def test_the_tree_of_the_architecture_page_has_every_package_and_room() -> None:
+def test_the_picture_of_the_architecture_page_has_every_part_and_package() -> None:
     page = (ROOT / "docs" / "internals" / "architecture.md").read_text()
-    drawn = {package: set(re.findall(r"(\w+)/", rest)) for package, rest in re.findall(r"^├─ (\w+)/(.*)", page, re.M)}
-    packages = [path.parent for path in (ROOT / "veil").glob("*/__init__.py")]
-    assert drawn == {one.name: {room.parent.name for room in one.glob("*/__init__.py")} for one in packages}
+    drawn = {part: set(re.findall(r"(\w+)/", rest)) for part, rest in re.findall(r"^│ (\w+)/(.*?)^[├└]", page, re.M | re.S)}
+    parts = [path.parent for path in (ROOT / "veil").glob("*/__init__.py")]
+    assert drawn == {one.name: {room.parent.name for room in one.glob("*/__init__.py")} for one in parts}

@@ -1,15 +1,15 @@
-"""The ceremony's page says how many organisations can decrypt as :mod:`veil.placement.promises` computes it."""
+"""The ceremony's page says how many organisations can decrypt as :mod:`veil.secrecy.placement.promises` computes it."""
 
 import re
 from pathlib import Path
 
 from msgspec.structs import replace
 
-from tests.unit.ceremony.joint_epochs import drafted, in_order
 from tests.unit.node.epochs.published import others, published
-from veil.placement.promises import nearest_limit, organisations_to_decrypt
-from veil.types import Address
-from veil.wire.policy import NEW_CLUSTER
+from tests.unit.secrecy.ceremony.joint_epochs import drafted, in_order
+from veil.base.types import Address
+from veil.model.wire.policy import NEW_CLUSTER
+from veil.secrecy.placement.promises import nearest_limit, organisations_to_decrypt
 
 PAGE = (Path(__file__).parents[3] / "docs" / "how-to" / "hold-a-ceremony.md").read_text()
 ALONE, _ = published(*others())

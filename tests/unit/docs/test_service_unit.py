@@ -41,7 +41,7 @@ def test_containerd_sees_what_the_node_mounts() -> None:
 
 def test_the_node_may_make_the_namespaces_of_containers_and_of_restic() -> None:
     (kinds,) = re.findall(r"^RestrictNamespaces=(.*)$", UNIT.read_text(), re.M)
-    sources = "".join(path.read_text() for path in (ROOT / "veil" / "runtime").rglob("*.py"))
+    sources = "".join(path.read_text() for path in (ROOT / "veil" / "host" / "runtime").rglob("*.py"))
     by_program = set(re.findall(r'"(?:unshare|nsenter)", f?"--(\w+)', sources))
     assert set(kinds.split()) == {"net", "mnt", "pid", "uts", *by_program}
     assert not re.search(r"^ProtectHostname=", UNIT.read_text(), re.M)

@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from veil.settings.node import settings_by_variable
+from veil.base.settings.node import settings_by_variable
 
 PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "settings.md").read_text()
 

@@ -9,11 +9,11 @@ import pytest
 from tests.doubles.chain.ledger import REORG_MAX_BLOCKS, Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.integration.chain.conformance import CASES
-from veil.chain.client_administration import AdministrationClient
-from veil.chain.ports import EMPTY_HEAD, BlockEvents
+from veil.base.types import Address, Generation
+from veil.cluster.chain.client_administration import AdministrationClient
+from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.errors import ChainUnavailable, HeadMismatch, Refused
-from veil.types import Address, Generation
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.unit
 ACCOUNTS = [Address(f"0x{index:040x}") for index in range(1, 5)]

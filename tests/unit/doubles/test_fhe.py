@@ -3,9 +3,9 @@
 import pytest
 
 from tests.doubles.fhe import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
+from veil.base.types import Epoch, Figures
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid
-from veil.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator, Opened
-from veil.types import Epoch, Figures
+from veil.secrecy.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator, Opened
 
 GIB = 1 << 30
 CIRCUIT = "default-choose-4"

@@ -6,8 +6,8 @@ import pytest
 
 from tests.doubles.mesh.faults import Delay, Drop, Hold
 from tests.doubles.mesh.network import BLOB_PUSH, FakeNetwork
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import DeadlineExceeded, MeshUnavailable
-from veil.mesh.ports import PeerState
 
 A, B, C = (bytes([number]) * 32 for number in (1, 2, 3))
 

@@ -7,7 +7,7 @@ import pytest
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from veil.errors import ContainerFailed, ImageUnavailable, RuntimeUnavailable
-from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, Runtime, RuntimeEvent
+from veil.host.runtime.ports import ContainerSpec, ContainerState, EventKind, Runtime, RuntimeEvent
 
 
 @pytest.fixture

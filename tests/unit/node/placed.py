@@ -3,14 +3,14 @@
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from veil.access.access import Access
-from veil.lending.guest_book import GuestBook
-from veil.lending.stored import Lending
+from veil.base.types import Clock, ClusterId, Generation, ObjectId, ReplicaKey
+from veil.host.lending.guest_book import GuestBook
+from veil.host.lending.stored import Lending
+from veil.model.store.journal import Binding
+from veil.model.store.projection import Projection
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.guests import Guests
-from veil.store.journal import Binding
-from veil.store.projection import Projection
-from veil.types import Clock, ClusterId, Generation, ObjectId, ReplicaKey
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.access.access import Access
 
 
 @dataclass

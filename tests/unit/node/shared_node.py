@@ -14,25 +14,25 @@ from unittest.mock import Mock
 
 from tests import waiting
 from tests.doubles.runtime import FakeRuntime, FakeSession
-from tests.unit.agent.host import FakePlugins, Host, instance
+from tests.unit.host.agent.host import FakePlugins, Host, instance
 from tests.unit.node.world import World
-from veil.agent.plan.keys import DesiredInstance
-from veil.backups.checked_claims import LocalClaim
-from veil.backups.snapshots import MadeBackup, RestoredBackup, StoredBackup
-from veil.node.backups.jobs import BackupJobs
-from veil.node.backups.local_claims import LocalClaims
-from veil.node.backups.work import ClaimWork
-from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.machine import links
-from veil.runtime.ports import Container, ContainerSpec
-from veil.settings.groups import BackupSettings
-from veil.types import Generation, ReplicaKey
-from veil.wire.claims import ClaimAddress
-from veil.wire.codec import decode, encode
-from veil.wire.objects import Envelope, encode_envelope, object_id
-from veil.wire.peers.backups import BackupAnswer, BackupOrder
-from veil.wire.scalars import HOOK_TIMEOUT_MAX_S
-from veil.wire.steering import Steering
+from veil.base.settings.groups import BackupSettings
+from veil.base.types import Generation, ReplicaKey
+from veil.features.backups.node.jobs import BackupJobs
+from veil.features.backups.node.local_claims import LocalClaims
+from veil.features.backups.node.work import ClaimWork
+from veil.features.backups.restic.checked_claims import LocalClaim
+from veil.features.backups.restic.snapshots import MadeBackup, RestoredBackup, StoredBackup
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.images.pull_policy import PullPolicy
+from veil.host.runtime.machine import links
+from veil.host.runtime.ports import Container, ContainerSpec
+from veil.model.wire.claims import ClaimAddress
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import Envelope, encode_envelope, object_id
+from veil.model.wire.peers.backups import BackupAnswer, BackupOrder
+from veil.model.wire.scalars import HOOK_TIMEOUT_MAX_S
+from veil.model.wire.steering import Steering
 
 HERE, UID = "a" * 32, bytes(range(16))
 STEP_S, TRANSFER_S, SLOW_S = 0.2, 1.0, 5 * 3600

@@ -5,12 +5,12 @@ from pathlib import Path
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import World
 from veil.errors import ImageUnavailable
+from veil.host.runtime.images.registries import Registries
+from veil.host.signatures.signers import ImageSigner
+from veil.host.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
+from veil.model.wire.policy import NEW_CLUSTER, changed, write_policy
+from veil.model.wire.signers import TrustedSigner
 from veil.node.signed_images import SignedImages
-from veil.runtime.images.registries import Registries
-from veil.signatures.signers import ImageSigner
-from veil.signatures.verifier import ImageToVerify, SignatureVerdict, SignatureVerifier
-from veil.wire.policy import NEW_CLUSTER, changed, write_policy
-from veil.wire.signers import TrustedSigner
 
 ANN, BOB = ImageSigner(name="ann", key="ann's key"), ImageSigner(name="bob", key="bob's key")
 

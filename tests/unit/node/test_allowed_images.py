@@ -4,12 +4,12 @@ import pytest
 
 from tests.unit.node.signatures import signed_images
 from tests.unit.node.world import World
+from veil.base.types import Digest
 from veil.errors import MeshUnavailable
+from veil.model.store.rows import ImagesRow
+from veil.model.wire.codec import encode, sha256
+from veil.model.wire.images import EVERY_IMAGE, ImageList
 from veil.node.allowed_images import AllowedImages, image_name
-from veil.store.rows import ImagesRow
-from veil.types import Digest
-from veil.wire.codec import encode, sha256
-from veil.wire.images import EVERY_IMAGE, ImageList
 
 pytestmark = pytest.mark.unit
 GOOD, BAD = b"\1" * 32, b"\2" * 32

@@ -10,12 +10,14 @@ from unittest.mock import AsyncMock, MagicMock, Mock, patch
 import pytest
 
 from tests.doubles.api import a_workload
-from tests.unit.access.whole_node import Whole, whole_node
 from tests.unit.node.conditions.table import health_of, verdict
 from tests.unit.node.instances.bindings import binding
-from veil.mesh.ports import Handler, PeerState
+from tests.unit.secrecy.access.whole_node import Whole, whole_node
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import Handler, PeerState
+from veil.features.backups import capability as backups
+from veil.features.web_sites.capability import SitesCapability
 from veil.node import node
-from veil.node.backups import capability as backups
 from veil.node.conditions.health import Condition
 from veil.node.duties import Duties
 from veil.node.instances.replicas import desired_instances
@@ -23,8 +25,6 @@ from veil.node.loop import Periodic
 from veil.node.parts import assembly
 from veil.node.parts.capability import Capability
 from veil.node.parts.later_parts import Duty
-from veil.node.sites.capability import SitesCapability
-from veil.types import PeerId
 
 pytestmark = pytest.mark.looptime
 

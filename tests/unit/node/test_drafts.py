@@ -9,18 +9,18 @@ from eth_hash.auto import keccak
 
 from tests.unit.node.world import World
 from veil.api.drafts import ImageChange, SettingsChange, respond
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints.rpc import RpcRefused
-from veil.chain.records import role_id
-from veil.chain.reverts import REVERTED
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints.rpc import RpcRefused
+from veil.cluster.chain.records import role_id
+from veil.cluster.chain.reverts import REVERTED
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import Forbidden, InvalidInput, Unavailable
+from veil.model.store.rows import ImagesRow
+from veil.model.wire.codec import encode, sha256
+from veil.model.wire.images import ImageList
+from veil.model.wire.policy import ClusterPolicy, changed, write_policy
 from veil.node.drafts import PolicyDrafts
-from veil.store.rows import ImagesRow
-from veil.types import Address
-from veil.wire.codec import encode, sha256
-from veil.wire.images import ImageList
-from veil.wire.policy import ClusterPolicy, changed, write_policy
 
 pytestmark = pytest.mark.unit
 REGISTRY, SOMEBODY = Address("0x" + "55" * 20), Address("0x" + "ab" * 20)

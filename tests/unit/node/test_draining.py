@@ -7,14 +7,14 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.unit.node.placed import FakePlaced, binding, guests_in
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.types import Obj, ReplicaKey
+from veil.cluster.members_chain.drain import ANSWER_DEADLINE_S, WITHDRAWN, answer_drain, ask_to_withdraw, may_validate
+from veil.cluster.members_chain.files import ChainFiles
 from veil.errors import Conflict, Forbidden, NotFound
-from veil.members_chain.drain import ANSWER_DEADLINE_S, WITHDRAWN, answer_drain, ask_to_withdraw, may_validate
-from veil.members_chain.files import ChainFiles
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import Steering
 from veil.node.draining import ASKED_S, TURN_S, Draining
-from veil.types import Obj, ReplicaKey
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import Steering
 
 
 class Drained:

@@ -5,16 +5,16 @@ from typing import Any
 
 import pytest
 
-from veil.agent.machine.consent import Consent
-from veil.agent.volumes.nfs import NfsMounts
-from veil.manifest.machine_needs import needs_of
+from veil.base.types import ObjectId
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.volumes.nfs import NfsMounts
+from veil.model.manifest.machine_needs import needs_of
+from veil.model.wire.codec import decode
+from veil.model.wire.forms import write_resources
+from veil.model.wire.needs import ContainerResources, MachineNeeds
+from veil.model.wire.objects import Resources
+from veil.model.wire.released.resources import ENTRIES_MAX
 from veil.node.grants import Grants
-from veil.types import ObjectId
-from veil.wire.codec import decode
-from veil.wire.forms import write_resources
-from veil.wire.needs import ContainerResources, MachineNeeds
-from veil.wire.objects import Resources
-from veil.wire.released.resources import ENTRIES_MAX
 
 OWN, OTHERS = ObjectId(bytes(32)), ObjectId(bytes([1]) * 32)
 FILMS = "192.0.2.10:/films"

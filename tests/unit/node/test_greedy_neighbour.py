@@ -9,16 +9,16 @@ import pytest
 
 from tests.doubles.runtime import Behaviour
 from tests.unit.node.shared_node import SLOW_S, SharedNode, comes, database, replica
-from veil.agent.logs import container_logs
-from veil.agent.logs.files import rotated
-from veil.agent.machine.image_pulls import PULLS_AT_ONCE
-from veil.agent.plan.keys import container_id
-from veil.agent.probing.prober import PROBES_AT_ONCE
-from veil.concurrency.work_queue import PARALLEL
+from veil.base.concurrency.work_queue import PARALLEL
+from veil.base.types import LogOptions, ReplicaKey
+from veil.host.agent.logs import container_logs
+from veil.host.agent.logs.files import rotated
+from veil.host.agent.machine.image_pulls import PULLS_AT_ONCE
+from veil.host.agent.plan.keys import container_id
+from veil.host.agent.probing.prober import PROBES_AT_ONCE
+from veil.host.runtime.ports import ExecResult
 from veil.node.peers.execs import SESSIONS_MAX
 from veil.node.peers.logs import READERS_MAX
-from veil.runtime.ports import ExecResult
-from veil.types import LogOptions, ReplicaKey
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long]
 LOG_MAX_BYTES = 1024

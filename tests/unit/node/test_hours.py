@@ -8,9 +8,9 @@ from unittest.mock import MagicMock, Mock
 import pytest
 
 from tests.unit.node.conditions.table import health_of, verdict
+from veil.base.settings.loading import load_settings
 from veil.errors import ConfigInvalid
-from veil.lending.hours import is_within
-from veil.settings.loading import load_settings
+from veil.host.lending.hours import is_within
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 DAY_S = 1_767_225_600

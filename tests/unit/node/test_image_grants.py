@@ -8,11 +8,11 @@ from unittest.mock import Mock
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.agent.warnings import InstanceWarnings
+from veil.host.agent.warnings import InstanceWarnings
+from veil.host.runtime.images.reference import parse_reference
+from veil.host.runtime.images.registries import Registries
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.image_grants import CHECK_S, ImagesGiven
-from veil.runtime.images.reference import parse_reference
-from veil.runtime.images.registries import Registries
 
 PUBLIC, PRIVATE = parse_reference("93.184.215.14/a:1"), parse_reference("10.1.2.3/b:1")
 

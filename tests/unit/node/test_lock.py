@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.identity import Identity
 from veil.errors import Conflict
-from veil.identity import Identity
 from veil.node.lock import LOCK_FILE, only_node
 
 HOLD = """

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from veil.concurrency.loops import BEAT_S, RETRY_MAX_S
+from veil.base.concurrency.loops import BEAT_S, RETRY_MAX_S
 from veil.errors import MeshUnavailable
 from veil.node.loop import REST_FACTOR, REST_MAX_S, LevelLoop
 

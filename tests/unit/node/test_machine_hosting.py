@@ -7,13 +7,13 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.agent.plan.runtime_classes import RUNC_ALONE
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Figures, ObjectId
+from veil.host.agent.plan.runtime_classes import RUNC_ALONE
+from veil.host.runtime.containerd import ContainerdRuntime
 from veil.node.conditions.limits import NAMED_MAX, LimitReadings
 from veil.node.parts import machine_hosting
 from veil.node.parts.machine_hosting import MachineHosting
-from veil.runtime.containerd import ContainerdRuntime
-from veil.settings.node import NodeSettings
-from veil.types import Figures, ObjectId
 
 OWN, STRANGERS = ObjectId(b"o" * 32), ObjectId(b"s" * 32)
 CLASSES = (("runc", ""), ("gvisor", "/usr/bin/runsc"))

@@ -13,23 +13,23 @@ from tests.doubles.clocks import LoopClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import OPERATOR, World
 from veil import __version__
+from veil.base.identity import Identity, peer_id_text
+from veil.base.monitoring import metrics
+from veil.base.types import Digest, Epoch, PeerId
+from veil.cluster.mesh.addresses import parse_bootstrap
 from veil.errors import ChainUnavailable, ConfigInvalid
-from veil.identity import Identity, peer_id_text
-from veil.mesh.addresses import parse_bootstrap
-from veil.monitoring import metrics
+from veil.model.store.journal import Journal
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import decode
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
+from veil.model.wire.presence import PresenceOfOneWhoAgrees, read_presence
+from veil.model.wire.signed import Signed, open_signed
 from veil.node.chain_follower import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.membership import REPUBLISH_S, Introduction, Membership, MeshAddresses
-from veil.placement.liveness import MeshLiveness
-from veil.store.journal import Journal
-from veil.store.rows import EpochRow
-from veil.types import Digest, Epoch, PeerId
-from veil.wire.codec import decode
-from veil.wire.nodes import NodeInfo
-from veil.wire.offers import NodeOffers
-from veil.wire.policy import NEW_CLUSTER, write_policy
-from veil.wire.presence import PresenceOfOneWhoAgrees, read_presence
-from veil.wire.signed import Signed, open_signed
+from veil.secrecy.placement.liveness import MeshLiveness
 
 pytestmark = pytest.mark.looptime
 

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from veil.agent.machine.consent import Consent
-from veil.agent.plan.runtime_classes import RuntimeClasses
+from veil.base.settings.loading import load_settings
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.plan.runtime_classes import RuntimeClasses
+from veil.host.runtime.classes import PLAIN, RuntimeClass
 from veil.node.offers import offers_of
-from veil.runtime.classes import PLAIN, RuntimeClass
-from veil.settings.loading import load_settings
 
 LEAST = {"VEIL_NODE_NAME": "a", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 

@@ -1,8 +1,8 @@
 """What placement sees of the cluster's policy."""
 
 from tests.unit.node.world import World
-from veil.wire.codec import encode
-from veil.wire.policy import ClusterPolicy, changed
+from veil.model.wire.codec import encode
+from veil.model.wire.policy import ClusterPolicy, changed
 
 
 async def test_a_cluster_has_a_channel_while_its_policy_names_one() -> None:

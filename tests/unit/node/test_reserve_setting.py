@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.access.whole_node import whole_node
 from tests.unit.node.world import HELLO
+from tests.unit.secrecy.access.whole_node import whole_node
 
 
 @pytest.mark.parametrize("percent", [0, 20])

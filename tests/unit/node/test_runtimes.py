@@ -7,9 +7,9 @@ from typing import Any
 import psutil
 import pytest
 
-from veil.agent.machine.capacity import SYSTEM_RESERVE
+from veil.base.settings.node import NodeSettings
+from veil.host.agent.machine.capacity import SYSTEM_RESERVE
 from veil.node.runtimes import MEMORY_LEAST_BYTES, _limits_of_all, weight_of
-from veil.settings.node import NodeSettings
 
 
 def settings(directory: Path, **changed: Any) -> NodeSettings:

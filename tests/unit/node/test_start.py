@@ -10,12 +10,12 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
-from tests.unit.access.whole_node import whole_node
+from tests.unit.secrecy.access.whole_node import whole_node
 from veil.errors import ChainUnavailable, ConfigInvalid, MeshUnavailable
+from veil.model.wire.needs import ContainerResources
 from veil.node import duties, node
 from veil.node.duties import Duties
 from veil.node.parts.later_parts import Duty
-from veil.wire.needs import ContainerResources
 
 
 @pytest.fixture
@@ -91,7 +91,7 @@ async def test_the_agent_gets_no_replica_whose_work_the_node_has_done(monkeypatc
 
 @pytest.mark.long(in_ci=True)
 def test_a_node_imports_the_chain_first_and_so_keeps_its_recursion_limit() -> None:
-    """With the limit that eth_account sets, a deeply nested request would end the process (:mod:`veil.chain`)."""
+    """With the limit that eth_account sets, a deeply nested request would end the process (:mod:`veil.cluster.chain`)."""
     code = "import sys; before = sys.getrecursionlimit(); import veil.node.node; print(sys.getrecursionlimit() == before)"
     done = subprocess.run([sys.executable, "-W", "ignore", "-c", code], capture_output=True, text=True, timeout=60)
     assert done.stdout == "True\n", done.stderr

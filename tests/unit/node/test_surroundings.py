@@ -16,9 +16,12 @@ from cryptography import x509
 
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import OPERATOR, World
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Address
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, StorageUnavailable
-from veil.identity import Identity, peer_id_text
+from veil.model.store.journal import Journal
 from veil.node import controllers as controllers_module
 from veil.node.access import listeners as endpoint_module
 from veil.node.access.listeners import Endpoint
@@ -28,9 +31,6 @@ from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.controllers import RESTART_MAX_S, STABLE_S, STOP_GRACE_S, ControllersChild, launcher_path
 from veil.node.parts.foundation import make_foundation
 from veil.node.startup import until_available
-from veil.settings.node import NodeSettings
-from veil.store.journal import Journal
-from veil.types import Address
 
 pytestmark = pytest.mark.looptime
 

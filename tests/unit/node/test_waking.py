@@ -6,9 +6,9 @@ import pytest
 
 from tests.doubles.api import a_workload, an_instance
 from tests.unit.node.world import World
+from veil.base.types import Digest, Obj
 from veil.node.parts.later_parts import Duty
 from veil.node.waking import WOKEN_BY_REGISTRY, wake_on_changes
-from veil.types import Digest, Obj
 
 WITH_DATA = {"template": {"volumes": [{"name": "data", "claim": {}}]}}
 

@@ -18,16 +18,17 @@ import msgspec
 import pytest
 from msgspec import inspect
 
-from tests.unit.agent.plan.full_template import FULL, asked
-from tests.unit.wire.examples import TYPES, VECTORS, example
-from veil.agent.network.firewall import Attached, rules
-from veil.agent.plan.resolvers import names_conf
+from tests.unit.host.agent.plan.full_template import FULL, asked
+from tests.unit.model.wire.examples import TYPES, VECTORS, example
+from veil.base.types import Generation, ReplicaKey
+from veil.cluster.mesh import messages as mesh
 from veil.errors import InvalidInput, WireInvalid
-from veil.mesh import messages as mesh
-from veil.services.carrier import haproxy
-from veil.services.carrier.lookups import Lookups
-from veil.services.policies import SHUT, policies_of
-from veil.services.state import (
+from veil.host.agent.network.firewall import Attached, rules
+from veil.host.agent.plan.resolvers import names_conf
+from veil.host.services.carrier import haproxy
+from veil.host.services.carrier.lookups import Lookups
+from veil.host.services.policies import SHUT, policies_of
+from veil.host.services.state import (
     CarrierState,
     Certificate,
     Replica,
@@ -38,10 +39,9 @@ from veil.services.state import (
     SiteRoute,
     Space,
 )
-from veil.types import Generation, ReplicaKey
-from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode
-from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
-from veil.wire.objects import object_id
+from veil.model.wire.codec import ExtensibleMessage, Message, canonical, decode, encode
+from veil.model.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
+from veil.model.wire.objects import object_id
 
 EVIL = "}\n\"';#\\ $(evil)\x1b[2J"
 
@@ -64,7 +64,7 @@ FREE = {
     "BackupProgress.step": PEOPLE,
     "CeremonyTerms.circuits": PEOPLE,
     "CeremonyTerms.version": PEOPLE,
-    "ChainSource.addresses": f"{CHECKED}: veil.mesh.addresses",
+    "ChainSource.addresses": f"{CHECKED}: veil.cluster.mesh.addresses",
     "CheatEvidence.finding": PEOPLE,
     "CircuitInfo.name": COMPARED,
     "ContainerFigures.name": COMPARED,
@@ -80,9 +80,9 @@ FREE = {
     "DrawnOpen.circuit": COMPARED,
     "Envelope.labels": COMPARED,
     "SealedName.labels": COMPARED,
-    "SealedName.name": f"{CHECKED}: veil.objects.names.sealed_name",
-    "Envelope.name": f"{CHECKED}: veil.store.envelopes",
-    "Envelope.namespace": f"{CHECKED}: veil.store.envelopes",
+    "SealedName.name": f"{CHECKED}: veil.secrecy.objects.names.sealed_name",
+    "Envelope.name": f"{CHECKED}: veil.model.store.envelopes",
+    "Envelope.namespace": f"{CHECKED}: veil.model.store.envelopes",
     "Envelope.node_selector": COMPARED,
     "Envelope.policy": COMPARED,
     "Envelope.region": COMPARED,
@@ -95,7 +95,7 @@ FREE = {
         for name in ["kind", "labels", "name", "namespace", "node_selector", "policy", "region", "tolerations"]
     },
     "ForUser.user": PEOPLE,
-    **dict.fromkeys(("RoleRecord.kind", "RoleRecord.name", "RoleScope.namespace"), f"{CHECKED}: veil.access.role_book"),
+    **dict.fromkeys(("RoleRecord.kind", "RoleRecord.name", "RoleScope.namespace"), f"{CHECKED}: veil.secrecy.access.role_book"),
     "Exclusion.reason": PEOPLE,
     "ExecOpen.command": "what an owner runs in a container",
     "ExecOpen.container": COMPARED,
@@ -108,10 +108,10 @@ FREE = {
     "InstanceStatus.reason": PEOPLE,
     "LogOpen.container": COMPARED,
     "MarkDownAnswer.reason": PEOPLE,
-    "NodeInfo.addresses": f"{CHECKED}: veil.mesh.addresses",
+    "NodeInfo.addresses": f"{CHECKED}: veil.cluster.mesh.addresses",
     "NodeInfo.gateway": PEOPLE,
     "NodeInfo.labels": COMPARED,
-    "NodeInfo.name": f"{CHECKED}: veil.store.writer",
+    "NodeInfo.name": f"{CHECKED}: veil.model.store.writer",
     "NodeInfo.hostname": COMPARED,
     "NodeInfo.offers.runtime_classes": COMPARED,
     "NodeInfo.taints": COMPARED,
@@ -145,14 +145,14 @@ FREE = {
     "TrustedSigner.issuer": "the value of one argument of cosign, after its =",
     "TrustedSigner.key": "the whole of a file that cosign reads as a key",
     "TrustedSigner.subject": "the value of one argument of cosign, after its =",
-    "TryMe.addresses": f"{CHECKED}: veil.mesh.addresses",
+    "TryMe.addresses": f"{CHECKED}: veil.cluster.mesh.addresses",
     "ReceiptAnswer.message": PEOPLE,
     "ReceiptAnswer.reason": COMPARED,
     "Withheld.message": PEOPLE,
     "Withheld.reason": PEOPLE,
     "Body.spec": f"{CHECKED}: by its schema, and by the agent",
 }
-"""Texts that may be any. On terminals and in logs they are written out: tests/unit/output/test_printable.py."""
+"""Texts that may be any. On terminals and in logs they are written out: tests/unit/base/output/test_printable.py."""
 
 
 def changed(value: Any, *, inside: bool = False) -> Iterator[Any]:
@@ -213,7 +213,7 @@ def test_a_text_in_a_message_is_checked_or_known_to_be_free() -> None:
             with suppress(WireInvalid):
                 decode(canonical(new), kind)
                 accepted.add(f"{kind.__name__}.{name}")
-    assert accepted == FREE.keys(), "a new text: give it a type of veil.wire.names, or say here why it may be any"
+    assert accepted == FREE.keys(), "a new text: give it a type of veil.model.wire.names, or say here why it may be any"
 
 
 SUBNET = IPv4Network("10.88.0.0/24")

@@ -9,22 +9,22 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.identity import Identity, peer_id_text
-from veil.mesh.addresses import leads_away, parse_place
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
+from veil.cluster.mesh.addresses import leads_away, parse_place
+from veil.model.store.objects import RV_BLOCK, ObjectStore
+from veil.model.store.projection import Projection
+from veil.model.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
+from veil.model.store.writer import Writer
+from veil.model.wire.codec import encode
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import KINDS, Body, Envelope, Resources, SealedPart, object_id
+from veil.model.wire.sealed import make_part, new_content_key
 from veil.node.instances.reports import InstanceReports
 from veil.node.view import NodeView
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.store.objects import RV_BLOCK, ObjectStore
-from veil.store.projection import Projection
-from veil.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
-from veil.store.writer import Writer
-from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
-from veil.wire.codec import encode
-from veil.wire.needs import ContainerResources
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Body, Envelope, Resources, SealedPart, object_id
-from veil.wire.sealed import make_part, new_content_key
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
 
 OPERATOR = Address("0x" + "11" * 20)
 HELLO = object_id("default", "hello")

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tests.first_process import first_process, runs_its_program
-from veil.runtime.machine.detached import ProcessId
+from veil.host.runtime.machine.detached import ProcessId
 
 
 def test_a_later_process_with_a_lower_id_is_not_the_first(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -49,9 +49,9 @@ def files() -> list[Path]:
 @pytest.mark.parametrize(
     "source",
     [
-        "from tests.unit.wire.test_vectors import example",
-        "from tests.unit.wire import test_vectors",
-        "import tests.unit.agent.conftest",
+        "from tests.unit.model.wire.test_vectors import example",
+        "from tests.unit.model.wire import test_vectors",
+        "import tests.unit.host.agent.conftest",
         "sys.path.insert(0, here)",
         "importlib.util.spec_from_file_location(name, path)",
         "monkeypatch.syspath_prepend(here)",

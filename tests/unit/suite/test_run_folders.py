@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.guardian.runs import Run, folder_name, runs_in
-from veil.runtime.machine.detached import ProcessId
+from veil.host.runtime.machine.detached import ProcessId
 
 YEAR_TICKS = 365 * 86_400 * 100
 

@@ -18,32 +18,32 @@ from msgspec import inspect
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
 from tests.doubles.image_archives import layer_with, write_archive
-from tests.unit.node_reset.commands import make_node
+from tests.unit.cli.node_reset.commands import make_node
+from tests.unit.model.wire.examples import example
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
-from tests.unit.wire.examples import example
-from veil.ceremony.dealing import Dealt
-from veil.chain.governance.deploy import Deployment
-from veil.chain.governance.governor import Proposal
-from veil.chain.governance.timelock import ContractCall, Operation
-from veil.chain.governance.upgrades import Status
-from veil.chain.ports import NODE_STATUSES
-from veil.chain.records import StakeTerms
-from veil.chain.transactions.signer import LocalSigner
-from veil.datasets.approvals import WaitingProgram
-from veil.datasets.programs import DatasetProgram
-from veil.datasets.site import DatasetFiles
-from veil.dev.layout import ClusterRecord, Layout, NodeRecord
-from veil.dev.processes import record_of
-from veil.identity import Identity, peer_id_text
-from veil.mesh.blobs import BlobStore
-from veil.settings.loading import write_settings
-from veil.types import Address, Digest, Epoch, Generation, PeerId
-from veil.wire.codec import digest, encode
-from veil.wire.nodes import KeyEpoch, NodeInfo
-from veil.wire.objects import object_id
-from veil.wire.released.node_info import NodeInfoV3
-from veil.wire.signed import sign
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.base.types import Address, Digest, Epoch, Generation, PeerId
+from veil.cli.dev_cluster.layout import ClusterRecord, Layout, NodeRecord
+from veil.cli.dev_cluster.processes import record_of
+from veil.cluster.chain.governance.deploy import Deployment
+from veil.cluster.chain.governance.governor import Proposal
+from veil.cluster.chain.governance.timelock import ContractCall, Operation
+from veil.cluster.chain.governance.upgrades import Status
+from veil.cluster.chain.ports import NODE_STATUSES
+from veil.cluster.chain.records import StakeTerms
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.mesh.blobs import BlobStore
+from veil.host.datasets.approvals import WaitingProgram
+from veil.host.datasets.programs import DatasetProgram
+from veil.host.datasets.site import DatasetFiles
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.nodes import KeyEpoch, NodeInfo
+from veil.model.wire.objects import object_id
+from veil.model.wire.released.node_info import NodeInfoV3
+from veil.model.wire.signed import sign
+from veil.secrecy.ceremony.dealing import Dealt
 
 MONTH_S = 30 * 24 * 3600
 SOMEBODY = "0x" + "22" * 20
@@ -164,12 +164,12 @@ def administering() -> Entries:
 def _registry_in_memory(home: Path) -> Iterator[_Place]:
     place = _Place(home)
     with contextlib.ExitStack() as stack:
-        stack.enter_context(patch("veil.chain.client.RegistryChain", place.chain))
+        stack.enter_context(patch("veil.cluster.chain.client.RegistryChain", place.chain))
         for function, answer in GOVERNANCE.items():
-            stack.enter_context(patch(f"veil.chain.governance.upgrades.{function}", AsyncMock(return_value=answer)))
+            stack.enter_context(patch(f"veil.cluster.chain.governance.upgrades.{function}", AsyncMock(return_value=answer)))
         for function, answer in VOTING.items():
-            stack.enter_context(patch(f"veil.chain.governance.votes.{function}", AsyncMock(return_value=answer)))
-        stack.enter_context(patch("veil.chain.governance.unused.refuse_unused", AsyncMock()))
+            stack.enter_context(patch(f"veil.cluster.chain.governance.votes.{function}", AsyncMock(return_value=answer)))
+        stack.enter_context(patch("veil.cluster.chain.governance.unused.refuse_unused", AsyncMock()))
         yield place
 
 
@@ -296,8 +296,8 @@ def _governance(place: _Place) -> None:
         place.told("cluster", "channel")
     deployed = Deployment(Address(SOMEBODY), 1, Address(SOMEBODY), Address(SOMEBODY))
     with (
-        patch("veil.chain.governance.deploy.deploy_governed", AsyncMock(return_value=deployed)),
-        patch("veil.chain.endpoints.finality.deepest", AsyncMock(return_value="finalized")),
+        patch("veil.cluster.chain.governance.deploy.deploy_governed", AsyncMock(return_value=deployed)),
+        patch("veil.cluster.chain.endpoints.finality.deepest", AsyncMock(return_value="finalized")),
     ):
         key = str(place.home / "operator.key")
         place.told("cluster", "deploy", "--rpc", NOWHERE, "--keystore", key, directory=False)
@@ -308,7 +308,7 @@ def _epochs(place: _Place) -> None:
     BlobStore(place.home / "blobs").put(encode(EPOCH))
     place.told("key", "list")
     place.told("key", "show", str(EPOCH.epoch))
-    with patch("veil.wire.dealers.check_dealers"):  # the example's signatures are made up
+    with patch("veil.model.wire.dealers.check_dealers"):  # the example's signatures are made up
         for verb in ("consent", "accept"):
             place.told("key", verb, digest(EPOCH).hex())
     dealt = Dealt(EPOCH, digest(EPOCH), (place.identity.peer_id,), 1)
@@ -322,5 +322,5 @@ def _dev(place: _Place) -> None:
     record = ClusterRecord(runtime="containerd", rpc_url=NOWHERE, nodes=[node], processes=running)
     Layout(place.home).save(record)
     place.told("dev", "status")
-    with patch("veil.dev.start.start", AsyncMock()):
+    with patch("veil.cli.dev_cluster.start.start", AsyncMock()):
         place.told("dev", "start")

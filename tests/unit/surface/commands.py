@@ -6,9 +6,9 @@ import click
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
 from veil.api.status import code_and_reason
-from veil.cli.groups import CommandGroup
 from veil.cli.main import INTERRUPTED, veil
 from veil.cli.registry.audit import EXIT_CODES
+from veil.client.command_line.groups import CommandGroup
 from veil.errors import VeilError
 
 RENAMED = {

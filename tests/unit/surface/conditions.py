@@ -12,7 +12,7 @@ from veil.cli.diagnosis.explanations import EXPLANATIONS
 
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs" / "reference" / "conditions.md"
-SPEAKERS = ("agent", "api", "node", "objects", "placement", "pods", "rollout")
+SPEAKERS = ("features", "node", "api", "host/agent", "secrecy/objects", "secrecy/placement", "model/rollout")
 """The parts of Veil that write conditions. The command line only explains them."""
 
 

@@ -5,7 +5,7 @@ from typing import Any
 from eth_hash.auto import keccak
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.chain.artifacts import load
+from veil.cluster.chain.artifacts import load
 
 CONTRACTS = ("VeilRegistry", "TimelockController")
 

@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  # Its templates and tasks, and the objects in store.db, are sealed (DiskKey in veil/identity.py). Older rows are sealed in place
+  # Its templates and tasks, and the objects in store.db, are sealed (DiskKey in veil/base/identity.py). Older rows are sealed in place
   - { name: journal.db, version: 14, since: "0.9.0" }
   # an empty directory for each that was made in claims/, whose file .disk shows that its disk is there
   - { name: claims-made/, version: 1, since: "0.8.0" }
@@ -34,7 +34,7 @@ files:
   - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
-  # the operator's answers, as the message veil/founding.1 (veil/founding/answers.py)
+  # the operator's answers, as the message veil/founding.1 (veil/node/founding/answers.py)
   - { name: founding, since: "0.8.0" }
   # one line for each ticket: "veil1", then veil/invitation.1 and four bytes of its digest in base 32. The joiner's line, also
   # in its answers, is veil/invitation.2 if it names a block. A small member's is veil/invitation.3
@@ -47,7 +47,7 @@ files:
   - { name: lending.json, since: "0.9.0" }
   # JSON with the tag guest-book/1: stays, deadlines and a forced drain; what cannot be read begins again
   - { name: guest-book.json, since: "0.9.0" }
-  # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/node_backup/contents.py saves.
+  # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/cli/node_backup/contents.py saves.
   # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
   - { name: what veil node backup writes, version: 1, since: "0.9.0" }
   # MessagePack with the tag veil/genesis.1. A chain that 0.10.0 founds has one more field, has_own_keys
@@ -74,7 +74,7 @@ files:
   - { name: standby-names/, since: "0.9.0" }
   # the content key of each workload's part that is older than this home node, sealed to it; other home nodes give them again
   - { name: home-keys/, since: "0.9.0" }
-  # NAMESPACE-FINGERPRINT.key: JSON of the format name-key/1, sealed to the node (veil/objects/names/key_files.py)
+  # NAMESPACE-FINGERPRINT.key: JSON of the format name-key/1, sealed to the node (veil/secrecy/objects/names/key_files.py)
   - { name: name-keys/, since: "0.9.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
@@ -112,7 +112,7 @@ files:
   - { name: kubeconfig, version: v1, since: "15b1cb5" }
   # key-epoch, a digest, and blobs/
   - { name: what veil key ceremony leaves, since: "9b26ef7" }
-  # a dealer's seeds, signed headers and evidence, as messages (veil/ceremony/joint/files.py)
+  # a dealer's seeds, signed headers and evidence, as messages (veil/secrecy/ceremony/joint/files.py)
   - { name: ceremony/, since: "0.7.0" }
   # JSON: what veil dev up started
   - { name: cluster.json, since: "377a21d" }

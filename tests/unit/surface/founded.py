@@ -9,20 +9,20 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from unittest.mock import AsyncMock, MagicMock, Mock, patch
 
-from tests.unit.founding.lines import CHARTER, LINE
+from tests.unit.node.founding.lines import CHARTER, LINE
 from tests.unit.surface.administering import EPOCH, NOWHERE, SCHEDULED, SOMEBODY
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
-from veil.chain.governance.timelock import ContractCall
-from veil.chain.organisations.council import CallVotes
-from veil.founding.answers import OperatorAnswers, write_answers
-from veil.founding.approval import invitation_fields
-from veil.identity import peer_id_text
-from veil.members_chain.files import ChainFiles
-from veil.members_chain.status import ChainStatus, ValidatorStatus
-from veil.objects.agreed import key_epoch
-from veil.settings.loading import write_settings
-from veil.store.rows import NodeRow, OrganisationRow
+from veil.base.identity import peer_id_text
+from veil.base.settings.loading import write_settings
+from veil.cluster.chain.governance.timelock import ContractCall
+from veil.cluster.chain.organisations.council import CallVotes
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.status import ChainStatus, ValidatorStatus
+from veil.model.store.rows import NodeRow, OrganisationRow
+from veil.node.founding.answers import OperatorAnswers, write_answers
+from veil.node.founding.approval import invitation_fields
+from veil.secrecy.objects.agreed import key_epoch
 
 SEAT = NodeRow(peer=b"s" * 32, operator=SOMEBODY, status="Active", proven=True, registered_rv=1)
 CLINIC = OrganisationRow(id=SOMEBODY, name="clinic", key=SOMEBODY, seat=SEAT.peer, offered_key=SOMEBODY)
@@ -90,11 +90,11 @@ def _fixed_records() -> Iterator[None]:
         "cli.founding.approve._approve": AsyncMock(return_value=invitation_fields(invitation)),
         "cli.registry.organisation.registry": _opening(chain),
         "cli.registry.organisation.registry_read": _opening((chain, projection)),
-        "founding.report.chain_status": AsyncMock(return_value=status),
-        "members_chain.status.chain_status": AsyncMock(return_value=status),
-        "chain.organisations.council.council_of": AsyncMock(return_value=council),
-        "chain.organisations.records.read_organisations": council.organisations,
-        "chain.governance.upgrades.call_by_timelock": AsyncMock(return_value=SCHEDULED),
+        "node.founding.report.chain_status": AsyncMock(return_value=status),
+        "cluster.members_chain.status.chain_status": AsyncMock(return_value=status),
+        "cluster.chain.organisations.council.council_of": AsyncMock(return_value=council),
+        "cluster.chain.organisations.records.read_organisations": council.organisations,
+        "cluster.chain.governance.upgrades.call_by_timelock": AsyncMock(return_value=SCHEDULED),
     }
     with ExitStack() as stack:
         for name, replacement in replacements.items():

@@ -4,11 +4,11 @@ from pathlib import Path
 from unittest.mock import Mock, patch
 
 from tests.unit.node.placed import binding, guests_in
-from veil.lending.notices import GuestNotice, NoticeCause
-from veil.lending.shares import LendableMachine
-from veil.lending.terms import WHATEVER_IS_FREE, Terms
+from veil.base.types import Figures, Obj, SystemClock
+from veil.host.lending.notices import GuestNotice, NoticeCause
+from veil.host.lending.shares import LendableMachine
+from veil.host.lending.terms import WHATEVER_IS_FREE, Terms
 from veil.node.lending.desk import LendingDesk
-from veil.types import Figures, Obj, SystemClock
 
 SIZE = Figures(cpu_milli=1000, memory_bytes=1 << 30, disk_bytes=1 << 30, gpu_count=1)
 LAB = frozenset({"lab"})

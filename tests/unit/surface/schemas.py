@@ -1,7 +1,7 @@
 """Every field of every kind of object and of file that people write, and of the status that programs read."""
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
-from veil.manifest.schemas import FILE_KINDS, KINDS, Schema, schema
+from veil.model.manifest.schemas import FILE_KINDS, KINDS, Schema, schema
 
 BOUNDS = ("minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties")
 

@@ -18,40 +18,40 @@ from msgspec import inspect
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.doubles.disk_key import DISK_KEY
 from tests.doubles.lending import SampleUsage
+from tests.unit.model.wire.examples import example
 from tests.unit.node.placed import FakePlaced, binding, guests_in
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.lending import TERMS, reports
 from tests.unit.surface.outputs import fields, merged, printed
-from tests.unit.wire.examples import example
-from veil.cli.output import without_notes
+from veil.api.signin.sign_ins import SignIns
+from veil.base.identity import Identity
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import Generation, Obj, SystemClock, SystemRandom
 from veil.client.blocking import BlockingClient, unix_config
+from veil.client.command_line.output import without_notes
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource
 from veil.client.kubeconfig import write
-from veil.identity import Identity
-from veil.manifest.ending import WorkOutcome
-from veil.manifest.kubernetes import task_pools
+from veil.features.gitops.node.previews import Previews
+from veil.model.manifest.ending import WorkOutcome
+from veil.model.manifest.kubernetes import task_pools
+from veil.model.rollout.status import workload_status
+from veil.model.store.journal import Journal
+from veil.model.store.journal.usage import BORROWED, LENT
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import KeyEpoch, NodeInfo, labels_digest
+from veil.model.wire.peers.use import ContainerFigures, InstanceUse
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, LeafBatch, Transcript
+from veil.model.wire.policy import ClusterPolicy
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
 from veil.node.epochs.facts import epoch_facts
 from veil.node.free_room.exposure import Exposure
-from veil.node.gitops.previews import Previews
 from veil.node.peers.auditing import Auditing
-from veil.objects.agreed import key_epoch
-from veil.objects.claims.of_replicas import lacking_claims
-from veil.placement.audit import CheckState, Evidence, Report, Result
-from veil.rollout.status import workload_status
-from veil.settings.groups import OidcSettings
-from veil.signin.sign_ins import SignIns
-from veil.store.journal import Journal
-from veil.store.journal.usage import BORROWED, LENT
-from veil.store.rows import NodeRow
-from veil.types import Generation, Obj, SystemClock, SystemRandom
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch, NodeInfo, labels_digest
-from veil.wire.peers.use import ContainerFigures, InstanceUse
-from veil.wire.placement.rounds import Bound, InstanceStatus, LeafBatch, Transcript
-from veil.wire.policy import ClusterPolicy
+from veil.secrecy.objects.agreed import key_epoch
+from veil.secrecy.objects.claims.of_replicas import lacking_claims
+from veil.secrecy.placement.audit import CheckState, Evidence, Report, Result
 
 NOW = "2026-01-01T00:00:00Z"
 STATUSES = (
@@ -226,7 +226,7 @@ async def _previewed(node: FakeNode, directory: Path) -> None:
     )
     previews = Previews(node.store, node.socket, directory, operator=OPERATOR)
     name = a_gitsource()["metadata"]["name"]
-    with patch("veil.gitops.sync.Syncer.preview", AsyncMock(return_value=found)):
+    with patch("veil.features.gitops.sync.Syncer.preview", AsyncMock(return_value=found)):
         node.previewer.previews[name] = await previews.preview("default", name)
 
 
@@ -270,7 +270,7 @@ def _asked(directory: Path, socket: Path) -> Entries:
     for words in (("list",), ("revoke", token["name"])):
         found |= fields(f"veil token {words[0]}", printed(*config, "token", *words, "-o", "json")[1])
     found |= fields("veil undelete", printed(*config, "undelete", "pvc/data-db-0", "-o", "json")[1])
-    with patch("veil.manifest.claims.starts_empty"):  # as for a claim that was discarded before
+    with patch("veil.model.manifest.claims.starts_empty"):  # as for a claim that was discarded before
         found |= fields("veil discard", printed(*config, "discard", "pvc/data-db-0", "-o", "json")[1])
     guests = guests_in(directory, SystemClock())
     draining = Draining(

@@ -6,15 +6,15 @@ from dataclasses import MISSING
 from typing import Any
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
-from veil.chain.transactions.keystore import RAW_KEY
+from veil.base.settings.node import settings_by_variable
 from veil.client import kubeconfig
-from veil.settings.node import settings_by_variable
+from veil.cluster.chain.transactions.keystore import RAW_KEY
 
 SAMPLES = ("-1", "0", "0.5", "1", "200", "word", "a=b", "a=1,b=2.5", "/a,/b", "http://a,https://b", "10.0.0.0/8")
 """Each kind of value has some that it takes."""
 
 _BOUNDS = {"least": "min", "most": "max", "largest": "max", "words": "choices"}
-"""What the parsers of veil.settings are made with. One that is made with something else needs its word here."""
+"""What the parsers of veil.base.settings are made with. One that is made with something else needs its word here."""
 
 
 def settings() -> Entries:

@@ -1,7 +1,7 @@
 """What a node finds again after an update: the journal's steps, running containers, records of what was started, the registry's
 storage, and the description of a key epoch's levels.
 
-Messages that are stored are in tests/unit/wire/vectors/; a whole cluster is opened again by `make test-upgrade`.
+Messages that are stored are in tests/unit/model/wire/vectors/; a whole cluster is opened again by `make test-upgrade`.
 """
 
 import hashlib
@@ -12,15 +12,15 @@ from pathlib import Path
 from typing import Any
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.spec import LogPaths, Surroundings, plan_instance
-from veil.channel import journal as channel
-from veil.dev.layout import ClusterRecord, NodeRecord, ProcessRecord
-from veil.fhe.encoding import Encoding, ResourceScale, parse_encoding
-from veil.store.journal import schema as journal
-from veil.types import Generation, ReplicaKey
-from veil.wire.needs import ContainerResources
-from veil.wire.objects import Resources, object_id
+from veil.base.types import Generation, ReplicaKey
+from veil.cli.dev_cluster.layout import ClusterRecord, NodeRecord, ProcessRecord
+from veil.cluster.channel import journal as channel
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.spec import LogPaths, Surroundings, plan_instance
+from veil.model.store.journal import schema as journal
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources, object_id
+from veil.secrecy.fhe.encoding import Encoding, ResourceScale, parse_encoding
 
 LAYOUT = Path(__file__).parents[3] / "contracts" / "storage-layout.json"
 

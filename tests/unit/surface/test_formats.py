@@ -5,11 +5,11 @@ from pathlib import Path
 
 import yaml
 
+from tests.unit.model.wire.examples import TYPES
 from tests.unit.surface.wire import wire
-from tests.unit.wire.examples import TYPES
-from veil.fhe import encoding
-from veil.store.journal.schema import MIGRATIONS
-from veil.store.schema import STORE_VERSION
+from veil.model.store.journal.schema import MIGRATIONS
+from veil.model.store.schema import STORE_VERSION
+from veil.secrecy.fhe import encoding
 
 ROOT = Path(__file__).parents[3]
 TEXT = Path(__file__).with_name("formats.yaml").read_text()
@@ -34,7 +34,7 @@ def test_databases_are_in_their_version() -> None:
 
 def test_key_material_is_in_its_version() -> None:
     found = {}
-    for path in (ROOT / "veil" / "fhe").rglob("*.py"):
+    for path in (ROOT / "veil" / "secrecy" / "fhe").rglob("*.py"):
         source = path.read_text()
         for header in re.findall(r'^_MAGIC = b"(VL(?!PB)\w\w)"', source, re.M):  # a batch has the version of its key epoch
             found[header] = re.findall(r"^(?:_|LAYOUT_)VERSION = (\d+)$", source, re.M)

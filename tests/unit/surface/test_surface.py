@@ -9,8 +9,8 @@ import pytest
 from tests.unit.surface.corrected import promised
 from tests.unit.surface.entries import Entries, Name, breaks, dump, grown, load
 from tests.unit.surface.today import TOPICS, unseen
-from veil.manifest.schemas import KINDS
-from veil.manifest.validation.validate import read
+from veil.model.manifest.schemas import KINDS
+from veil.model.manifest.validation.validate import read
 
 PATH = Path(__file__).with_name("released.jsonl")
 RELEASED = load(PATH.read_text())

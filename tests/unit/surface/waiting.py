@@ -9,18 +9,18 @@ from unittest.mock import patch
 
 from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.trials import answering, counted
-from tests.unit.node.backups.home import BackupHome
+from tests.unit.features.backups.node.home import BackupHome
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, printed
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.kubernetes.volume_claims import KIND
 
 PAUSES = (
     "cli.objects.claims.backup.POLL_S",
     "cli.objects.claims.restore.POLL_S",
-    "node.backups.orders.POLL_S",
-    "node.backups.restores.POLL_S",
+    "features.backups.node.orders.POLL_S",
+    "features.backups.node.restores.POLL_S",
 )
 SKIPPED = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
 

@@ -1,6 +1,6 @@
 """What nodes of several versions say to each other: names of protocols, and the bytes of the mesh's own messages.
 
-The messages of ``veil.wire`` are held by tests/unit/wire/vectors/.
+The messages of ``veil.model.wire`` are held by tests/unit/model/wire/vectors/.
 """
 
 import re
@@ -9,12 +9,12 @@ from pathlib import Path
 
 from msgspec import inspect
 
+from tests.unit.model.wire.examples import example
 from tests.unit.surface.entries import Entries, Name
-from tests.unit.wire.examples import example
-from veil.mesh import messages
-from veil.wire.codec import Message, encode
+from veil.cluster.mesh import messages
+from veil.model.wire.codec import Message, encode
 
-SOURCES = Path(messages.__file__).parents[1]
+SOURCES = Path(messages.__file__).parents[2]
 _PROTOCOL = re.compile(r'^(?!USER_AGENT)[A-Z_]+ = "(/?[a-z/-]+/[0-9]+)"$', re.M)
 
 

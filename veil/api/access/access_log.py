@@ -3,14 +3,14 @@
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from veil.access.log import SOURCE_HEADER, AccessLog
-from veil.access.users import ApiUser
 from veil.api.access.authentication import CREDENTIAL, is_open
 from veil.api.access.guard import IMPERSONATED, ON_ADMISSION
 from veil.api.ports import Caller
 from veil.api.status import Rejected, code_and_reason
 from veil.api.targets import SESSION_SUBRESOURCES, RequestTarget, parse_target
 from veil.errors import VeilError
+from veil.secrecy.access.log import SOURCE_HEADER, AccessLog
+from veil.secrecy.access.users import ApiUser
 
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 _ASKED_AGAIN = ("drain", "evict", "eviction")

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from aiohttp import web
 
-from veil.access.rules import ApiAction
 from veil.api.targets import RequestTarget, is_true, parse_target
+from veil.secrecy.access.rules import ApiAction
 
 OBJECTS_ROUTE = "objects"
 """The name of the one route for all kinds."""

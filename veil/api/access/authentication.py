@@ -9,10 +9,10 @@ from pathlib import Path
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from veil.access.users import Authenticator, Credential, Unauthenticated
+from veil.base.types import Secret
+from veil.cluster.inbound.web_port import mark_authenticated
 from veil.errors import ConfigInvalid
-from veil.inbound.web_port import mark_authenticated
-from veil.types import Secret
+from veil.secrecy.access.users import Authenticator, Credential, Unauthenticated
 
 TOKEN_BYTES = 32
 

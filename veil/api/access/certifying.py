@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from veil.api.access.tls import ApiCertificates
-from veil.durable import replacing
+from veil.base.durable import replacing
 
 CA_VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 """The CA never expires (RFC 5280, 4.1.2.5), because the node cannot renew its copies in kubeconfigs."""

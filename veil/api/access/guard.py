@@ -7,18 +7,18 @@ from dataclasses import dataclass, field, replace
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from veil.access.authorizer import Authorizer
-from veil.access.rules import ApiAction
-from veil.access.users import ApiUser, Unauthenticated
 from veil.api.access.actions import OBJECTS_ROUTE, action_of
 from veil.api.access.authentication import CREDENTIAL
 from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.ports import Caller
 from veil.api.targets import SESSION_SUBRESOURCES, is_true, parse_target
+from veil.base.types import Obj
 from veil.client.requests import PERMITTED
 from veil.errors import Forbidden, InvalidInput, VeilError
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.access.authorizer import Authorizer
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.access.users import ApiUser, Unauthenticated
 
 RECHECK_S = 1.0
 """How long a watch, a log or a shell can outlast its permission."""

@@ -5,14 +5,14 @@ the objects' ids. Where the node cannot tell which name an alias stands for, it 
 """
 
 from veil.api.ports import ObjectWriter
-from veil.manifest import autoscalers
-from veil.manifest.claims import as_own, claims_of, own_volumes
-from veil.manifest.kubernetes.cronjobs import workload_for
-from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.references import references
-from veil.manifest.validation.pod_security import WITH_TEMPLATES, template_in
-from veil.types import Obj
-from veil.wire.aliases import is_alias
+from veil.base.types import Obj
+from veil.model.manifest import autoscalers
+from veil.model.manifest.claims import as_own, claims_of, own_volumes
+from veil.model.manifest.kubernetes.cronjobs import workload_for
+from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.manifest.references import references
+from veil.model.manifest.validation.pod_security import WITH_TEMPLATES, template_in
+from veil.model.wire.aliases import is_alias
 
 
 def as_workload(obj: Obj) -> Obj:

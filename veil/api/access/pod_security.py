@@ -8,21 +8,21 @@ neither by its template, nor by a shell, nor by what it mounts.
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from veil.access.rules import ApiAction
 from veil.api.access.host_uses import HostUses, as_workload
 from veil.api.ports import Caller, ObjectWriter
+from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
-from veil.gitops import editors
-from veil.gitops.owned_fields import FROM_GIT, lists_fields
-from veil.manifest import autoscalers, own_names
-from veil.manifest.backups import backup_rules
-from veil.manifest.claims import claims_of
-from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
-from veil.manifest.kubernetes.forms import FORMS
-from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.validation.lost_limits import is_run, zero_sizes
-from veil.manifest.validation.pod_security import (
+from veil.features.gitops import editors
+from veil.features.gitops.owned_fields import FROM_GIT, lists_fields
+from veil.model.manifest import autoscalers, own_names
+from veil.model.manifest.backups import backup_rules
+from veil.model.manifest.claims import claims_of
+from veil.model.manifest.kubernetes.cronjobs import LABEL_CRONJOB
+from veil.model.manifest.kubernetes.forms import FORMS
+from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.manifest.validation.lost_limits import is_run, zero_sizes
+from veil.model.manifest.validation.pod_security import (
     BASELINE,
     MALFORMED,
     PRIVILEGED,
@@ -33,12 +33,12 @@ from veil.manifest.validation.pod_security import (
     template_in,
     violations,
 )
-from veil.manifest.validation.validate import default
-from veil.objects import revisions
-from veil.rollout.instance import desired_of, observed_of
-from veil.store.objects import ObjectStore
-from veil.types import Obj
-from veil.wire.aliases import is_alias
+from veil.model.manifest.validation.validate import default
+from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.aliases import is_alias
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.objects import revisions
 
 NAMED_MAX = 5
 """How many workloads a warning names."""

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from veil.access.table import ROUTES, Party, reads
 from veil.api.drafts import PATH as DRAFTS
 from veil.api.ports import Caller
+from veil.base.types import Address, Obj
 from veil.errors import Forbidden
-from veil.objects.nodes import SEEN_BY_ALL
-from veil.types import Address, Obj
+from veil.secrecy.access.table import ROUTES, Party, reads
+from veil.secrecy.objects.nodes import SEEN_BY_ALL
 
 HINT = "ask the node's operator, or use a node of your own"
 

@@ -5,8 +5,8 @@ Those messages quote restic and hooks, and so reveal the server, bucket and user
 
 from typing import Any
 
-from veil.store.backups.conditions import COPY_FAILED
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.store.backups.conditions import COPY_FAILED
 
 WITHHELD = "the details are not shown to guests of this node, or without the right to read Secrets"
 NOT_LISTED = (

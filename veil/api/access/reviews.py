@@ -2,9 +2,6 @@
 
 import msgspec
 
-from veil.access.authorizer import Authorizer
-from veil.access.rules import ApiAction
-from veil.access.users import AUTHENTICATED
 from veil.api.access import rights
 from veil.api.access.actions import action_on
 from veil.api.access.authentication import OPEN_PATHS
@@ -12,9 +9,12 @@ from veil.api.discovery import entries_of
 from veil.api.kinds import KINDS
 from veil.api.ports import Caller
 from veil.api.targets import RequestTarget
+from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.errors import InvalidInput
-from veil.types import Obj
+from veil.secrecy.access.authorizer import Authorizer
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.access.users import AUTHENTICATED
 
 _VERSION = "authorization.k8s.io/v1"
 _BY_NAME = {(kind.resource.group, kind.resource.plural): kind for kind in KINDS}

@@ -5,14 +5,14 @@ The contract decides about chain-held objects; this is about everything else.
 Replicas are made and removed by this node's controllers alone, over their own socket; projections and views by nobody.
 """
 
-from veil.access.table import SUBRESOURCES, Content, Party, reads
 from veil.api.access.read_only_accounts import check_no_guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.ports import Caller
 from veil.api.status import Rejected
+from veil.base.types import Obj
 from veil.client.kinds import ENDPOINTS, ENDPOINTSLICES, PODS
 from veil.errors import Forbidden
-from veil.types import Obj
+from veil.secrecy.access.table import SUBRESOURCES, Content, Party, reads
 
 _FOR_PEOPLE = frozenset({Content.COMMANDS, Content.TRANSCRIPTS, Content.NODE})
 _WORKLOAD_HINT = "change the Workload: its controller makes and removes replicas"

@@ -8,14 +8,14 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from veil.access.authorizer import Authorizer
-from veil.access.role_book import RoleBook, marked
-from veil.access.roles import ROLE_KINDS, RoleKey, binding_in, rules_in
 from veil.api.ports import Caller
+from veil.base.types import Clock, Obj, Random, rfc3339
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, Random, rfc3339
-from veil.wire.names import LONG_NAME_MAX_CHARS
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.names import LONG_NAME_MAX_CHARS
+from veil.secrecy.access.authorizer import Authorizer
+from veil.secrecy.access.role_book import RoleBook, marked
+from veil.secrecy.access.roles import ROLE_KINDS, RoleKey, binding_in, rules_in
 
 WITHOUT_EFFECT = "it was stored while roles had no effect, and still has none: delete it and create it again to make it count"
 NO_ACCOUNTS = "bindings for ServiceAccounts have no effect here: containers get no token for an API"

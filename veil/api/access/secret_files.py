@@ -5,13 +5,13 @@ The variables of a Pod with ``once`` are hidden too: the virtual node writes the
 
 from typing import Any
 
-from veil.access.rules import ApiAction
 from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.ports import Caller
+from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
-from veil.manifest.kubernetes.once import is_once
-from veil.types import Obj
+from veil.model.manifest.kubernetes.once import is_once
+from veil.secrecy.access.rules import ApiAction
 
 HIDDEN = "(hidden: you may not read Secrets)"
 

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.base.processes import subprocesses
+from veil.base.types import Clock
 from veil.errors import ConfigInvalid
-from veil.processes import subprocesses
-from veil.types import Clock
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,11 +9,11 @@ from collections.abc import AsyncIterator, Callable, Hashable
 from dataclasses import dataclass
 from typing import Any, cast
 
-from veil.access.table import Content, content_of
+from veil.base.types import Obj
 from veil.errors import NotFound
-from veil.store.groups import GroupOf, Groups
-from veil.store.objects import Key, ObjectStore, WatchEvent
-from veil.types import Obj
+from veil.model.store.groups import GroupOf, Groups
+from veil.model.store.objects import Key, ObjectStore, WatchEvent
+from veil.secrecy.access.table import Content, content_of
 
 _KINDS = frozenset({"Instance", "Event"})
 

@@ -6,10 +6,10 @@ Only a count is an answer. A refusal to decide, such as the hourly limit, says n
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from veil.base.types import Obj
 from veil.client.fits import FitAnswer
-from veil.manifest.values.conditions import find_condition
-from veil.types import Obj
-from veil.wire.site_rules import SiteRule
+from veil.model.manifest.values.conditions import find_condition
+from veil.model.wire.site_rules import SiteRule
 
 TIMED_OUT = "TimedOut"
 NO_CANDIDATES = "NoCandidates"
@@ -85,7 +85,7 @@ def cost_of(rounds: Sequence[Obj], per_hour: int, *, answered: int) -> Obj:
     """Returns the least that a question has cost, by the ``rounds`` that its coordinators remember.
 
     ``answered`` is the number of replicas that the answer is about; 0 without an answer. A new template counts as one replica
-    more (:mod:`veil.store.journal.asked`).
+    more (:mod:`veil.model.store.journal.asked`).
     """
     decided = [
         round_

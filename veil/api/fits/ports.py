@@ -2,7 +2,7 @@
 
 from typing import Protocol
 
-from veil.objects.split import ObjectParts
+from veil.secrecy.objects.split import ObjectParts
 
 
 class TrialTerms(Protocol):

@@ -13,15 +13,15 @@ from veil.api.fits import answers, trials
 from veil.api.fits.answers import TrialReading
 from veil.api.fits.ports import TrialTerms
 from veil.api.sources import ApiSources
+from veil.base.types import Obj
 from veil.client import fits
 from veil.errors import ConfigInvalid, DeadlineExceeded, Forbidden, LimitExceeded, NotFound, NotSeenYet, VeilError
-from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.steering import places_of
-from veil.manifest.values.confidential import with_confidential
-from veil.objects.canonical import Admitted
-from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
-from veil.types import Obj
-from veil.wire.objects import REPLICAS_MAX
+from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.manifest.steering import places_of
+from veil.model.manifest.values.confidential import with_confidential
+from veil.model.rollout.trial_limits import TRIAL_LIFE_MAX_S
+from veil.model.wire.objects import REPLICAS_MAX
+from veil.secrecy.objects.canonical import Admitted
 
 log = logging.getLogger(__name__)
 

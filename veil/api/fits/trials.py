@@ -9,21 +9,21 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from veil.kube_rules.quantity import parse_bytes
-from veil.manifest.kubernetes import cronjobs
-from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.kubernetes.volume_claims import begins_with_image, named_claims, size_of
-from veil.manifest.machine_needs import with_contents
-from veil.manifest.runtime_class import class_of
-from veil.manifest.schemas import API_VERSION
-from veil.manifest.sidecars import lasting
-from veil.manifest.steering import common_place, places_of
-from veil.manifest.validation.validate import default
-from veil.manifest.values.gpus import wish_of, with_wish
-from veil.objects.canonical import Admitted
-from veil.objects.split import split
-from veil.types import Obj
-from veil.wire.steering import Steering
+from veil.base.types import Obj
+from veil.model.kube_rules.quantity import parse_bytes
+from veil.model.manifest.kubernetes import cronjobs
+from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.manifest.kubernetes.volume_claims import begins_with_image, named_claims, size_of
+from veil.model.manifest.machine_needs import with_contents
+from veil.model.manifest.runtime_class import class_of
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.manifest.sidecars import lasting
+from veil.model.manifest.steering import common_place, places_of
+from veil.model.manifest.validation.validate import default
+from veil.model.manifest.values.gpus import wish_of, with_wish
+from veil.model.wire.steering import Steering
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.split import split
 
 NAME_PREFIX = "fits-"
 

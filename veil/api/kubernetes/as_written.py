@@ -11,13 +11,13 @@ from typing import Any
 import msgspec
 
 from veil.api.kubernetes.defaults import with_defaults
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.kube_rules.selectors import dig
-from veil.manifest.schemas import API_VERSION
-from veil.manifest.validation.validate import validate_object
-from veil.manifest.values.container_resources import as_reserved, is_reserved_only
-from veil.objects.canonical import Admitted
-from veil.types import Obj
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.manifest.values.container_resources import as_reserved, is_reserved_only
+from veil.secrecy.objects.canonical import Admitted
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 

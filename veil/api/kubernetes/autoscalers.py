@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from veil.kube_rules.selectors import dig
-from veil.manifest.autoscalers import FIELDS, MEASURED, metrics_of
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.autoscalers import FIELDS, MEASURED, metrics_of
 
 UNKNOWN = "<unknown>"
 

@@ -3,8 +3,8 @@
 This is a view: nothing is stored. It shows no capacity, because only the node itself knows what it can hold.
 """
 
-from veil.types import Obj
-from veil.wire.offers import ARCH_LABEL, OS
+from veil.base.types import Obj
+from veil.model.wire.offers import ARCH_LABEL, OS
 
 _KEPT = ("name", "uid", "creationTimestamp", "labels", "annotations", "resourceVersion", "generation")
 

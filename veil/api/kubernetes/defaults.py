@@ -1,16 +1,16 @@
 """Fills in the defaults of containers and ports that Kubernetes' tools read: `kubectl describe` prints a missing one as 0.
 
-What is stored has no defaults inside lists (:mod:`veil.objects.canonical`), and drops them when they come back.
+What is stored has no defaults inside lists (:mod:`veil.secrecy.objects.canonical`), and drops them when they come back.
 """
 
 from functools import cache
 from typing import Any
 
-from veil.kube_rules.selectors import dig
-from veil.manifest.kubernetes.pods import PROBES, is_bare
-from veil.manifest.schemas import Schema, schema
-from veil.services.addresses import usual
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.services.addresses import usual
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.kubernetes.pods import PROBES, is_bare
+from veil.model.manifest.schemas import Schema, schema
 
 _CONTEXT = "securityContext"
 

@@ -7,10 +7,10 @@ changes of the Service alone: clients that need to know who is ready watch pods.
 import uuid
 from collections.abc import Iterator
 
-from veil.manifest.network.services import Listed, listed
-from veil.services.addresses import usual
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.host.services.addresses import usual
+from veil.model.manifest.network.services import Listed, listed
+from veil.model.store.objects import ObjectStore
 
 DISCOVERY_VERSION = "discovery.k8s.io/v1"
 SERVICE_NAME = "kubernetes.io/service-name"

@@ -7,8 +7,8 @@ status.
 import msgspec
 
 from veil.api.access.secret_files import HIDDEN
-from veil.rollout.pod_identity import IDENTITY_SINCE, is_of_once
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.rollout.pod_identity import IDENTITY_SINCE, is_of_once
 
 WRITTEN = "veil.dev/ephemeral-containers"
 

@@ -18,11 +18,11 @@ from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.pods import pod
 from veil.api.ports import Drainer
 from veil.api.status import Rejected
+from veil.base.types import Clock, Obj
 from veil.errors import Forbidden, NotFound
-from veil.lending.drain_warnings import drain_warnings
-from veil.rollout.names import parse_instance_name
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj
+from veil.host.lending.drain_warnings import drain_warnings
+from veil.model.rollout.names import parse_instance_name
+from veil.model.store.objects import ObjectStore
 
 ASKED_S = 15.0
 """A client that has not repeated an eviction for this long has given up."""

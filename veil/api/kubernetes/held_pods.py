@@ -4,12 +4,12 @@ from collections.abc import Callable
 
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.pod_status import PodStatus
-from veil.kube_rules.selectors import Match
-from veil.manifest.kubernetes import bare_pods
-from veil.objects.metadata.finalizers import is_waiting
-from veil.rollout.pod_identity import SINGLE_POD, is_of_once
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import Obj, metadata_of
+from veil.base.types import Obj, metadata_of
+from veil.model.kube_rules.selectors import Match
+from veil.model.manifest.kubernetes import bare_pods
+from veil.model.rollout.pod_identity import SINGLE_POD, is_of_once
+from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.secrecy.objects.metadata.finalizers import is_waiting
 
 
 class HeldPods:

@@ -1,7 +1,7 @@
 """Programs find a Job's pods by its uid, which they read from its template's labels. These are shown, and never stored."""
 
-from veil.manifest.kubernetes import jobs
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.kubernetes import jobs
 
 _NAMES = ("controller-uid", "batch.kubernetes.io/controller-uid")
 

@@ -5,14 +5,14 @@ from msgspec.structs import replace
 from veil.api.kinds import KINDS
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.pods import identity
+from veil.base.types import LABEL_WORKLOAD, Obj
 from veil.errors import FieldError, ManifestInvalid
-from veil.kube_rules import patches
-from veil.manifest.kubernetes.bare_pods import workload_name
-from veil.objects.assemble import with_own_annotations
-from veil.objects.metadata.finalizers import client_finalizers, finalizers_of
-from veil.objects.metadata.notes import FIELDS, SHOWN_NOTES, ObjectNotes, Owner, notes_of, shown_digest, uid_in
-from veil.store.objects import ObjectStore
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.model.kube_rules import patches
+from veil.model.manifest.kubernetes.bare_pods import workload_name
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects.assemble import with_own_annotations
+from veil.secrecy.objects.metadata.finalizers import client_finalizers, finalizers_of
+from veil.secrecy.objects.metadata.notes import FIELDS, SHOWN_NOTES, ObjectNotes, Owner, notes_of, shown_digest, uid_in
 
 _WRITTEN = (*FIELDS, "managedFields")
 _STORED_AS = {kind.resource.kind: kind.stored for kind in KINDS if kind.anchored} | {"Pod": "Workload"}

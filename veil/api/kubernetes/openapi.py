@@ -13,11 +13,11 @@ from typing import Any
 import msgspec
 
 from veil.api.kinds import KINDS, POD, Kind
+from veil.base.types import Obj
 from veil.client.kinds import POD_DISRUPTION_BUDGETS
-from veil.manifest.kubernetes.forms import form_of
-from veil.manifest.schemas import KINDS as SCHEMA_KINDS
-from veil.manifest.schemas import schema
-from veil.types import Obj
+from veil.model.manifest.kubernetes.forms import form_of
+from veil.model.manifest.schemas import KINDS as SCHEMA_KINDS
+from veil.model.manifest.schemas import schema
 
 V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 NESTING_MAX = 32

@@ -4,10 +4,10 @@ Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its
 """
 
 from veil.api.targets import is_number
-from veil.manifest.kubernetes.pods import is_bare
-from veil.rollout.pod_identity import SINGLE_POD
-from veil.store.objects import ObjectStore
-from veil.types import Obj, metadata_of
+from veil.base.types import Obj, metadata_of
+from veil.model.manifest.kubernetes.pods import is_bare
+from veil.model.rollout.pod_identity import SINGLE_POD
+from veil.model.store.objects import ObjectStore
 
 
 def find_instance(store: ObjectStore, namespace: str, name: str, kind: str = "Instance") -> Obj | None:

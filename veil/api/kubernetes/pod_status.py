@@ -8,10 +8,10 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from veil.kube_rules import ephemeral
-from veil.manifest.sidecars import is_sidecar
-from veil.types import Obj
-from veil.wire.peers.containers import OOM_KILLED
+from veil.base.types import Obj
+from veil.model.kube_rules import ephemeral
+from veil.model.manifest.sidecars import is_sidecar
+from veil.model.wire.peers.containers import OOM_KILLED
 
 ENDED = ("Succeeded", "Failed")
 

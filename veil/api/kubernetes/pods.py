@@ -5,18 +5,18 @@ import uuid
 from veil.api.kubernetes.ephemeral_specs import WRITTEN, ephemeral_of
 from veil.api.kubernetes.job_labels import uid_labels
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
-from veil.kube_rules import ephemeral
-from veil.kube_rules.pod_names import host_name
-from veil.manifest.fates.messages import fields_of
-from veil.manifest.kubernetes import deployments
-from veil.manifest.kubernetes.pods import POD_RULES, pod_of
-from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
-from veil.manifest.pod_labels import JOB_INDEX, given_labels
-from veil.manifest.runtime_class import class_of
-from veil.rollout.instance import desired_of
-from veil.rollout.pod_identity import DELETED, ENDING_SINCE, IDENTITY_SINCE
-from veil.types import LABEL_WORKLOAD, Obj, metadata_of
-from veil.wire.claims import claim_name
+from veil.base.types import LABEL_WORKLOAD, Obj, metadata_of
+from veil.model.kube_rules import ephemeral
+from veil.model.kube_rules.pod_names import host_name
+from veil.model.manifest.fates.messages import fields_of
+from veil.model.manifest.kubernetes import deployments
+from veil.model.manifest.kubernetes.pods import POD_RULES, pod_of
+from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
+from veil.model.manifest.pod_labels import JOB_INDEX, given_labels
+from veil.model.manifest.runtime_class import class_of
+from veil.model.rollout.instance import desired_of
+from veil.model.rollout.pod_identity import DELETED, ENDING_SINCE, IDENTITY_SINCE
+from veil.model.wire.claims import claim_name
 
 
 def pod(

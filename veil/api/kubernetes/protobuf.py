@@ -1,6 +1,6 @@
 """Decodes the protobuf bodies that kubectl and client-go send into the JSON that they would have sent instead.
 
-Every field is decoded, so the same checks apply to it as to JSON. :mod:`veil.manifest.fates.messages` has the numbers,
+Every field is decoded, so the same checks apply to it as to JSON. :mod:`veil.model.manifest.fates.messages` has the numbers,
 names and types of the fields. Replies are JSON, which these clients accept.
 """
 
@@ -12,9 +12,9 @@ from typing import Any
 
 import msgspec
 
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.manifest.fates.messages import MessageField, MessageTable, table
-from veil.types import Obj
+from veil.model.manifest.fates.messages import MessageField, MessageTable, table
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\x00"

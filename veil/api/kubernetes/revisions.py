@@ -4,14 +4,14 @@ Kubernetes names a template by its hash. Here its name is the number of the olde
 guess what is hidden from them. The labels are shown, and never stored.
 """
 
-from veil.manifest.kubernetes import daemonsets, deployments, statefulsets
-from veil.manifest.kubernetes.controller_revisions import REVISION_HASH
-from veil.manifest.kubernetes.deployments import TEMPLATE_HASH
-from veil.objects import revisions
-from veil.rollout.instance import desired_of, observed_of
-from veil.rollout.state import TERMINATING, Observed
-from veil.store.objects import ObjectStore
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.base.types import LABEL_WORKLOAD, Obj
+from veil.model.manifest.kubernetes import daemonsets, deployments, statefulsets
+from veil.model.manifest.kubernetes.controller_revisions import REVISION_HASH
+from veil.model.manifest.kubernetes.deployments import TEMPLATE_HASH
+from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.rollout.state import TERMINATING, Observed
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects import revisions
 
 
 def hash_labels(revision: Obj, store: ObjectStore) -> dict[str, str]:

@@ -1,8 +1,8 @@
 """The subresource ``scale`` shows a Workload's number of replicas in the form in which Kubernetes' tools read and change it."""
 
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.rollout.names import LABEL_WORKLOAD
-from veil.types import Obj
+from veil.model.rollout.names import LABEL_WORKLOAD
 
 API_VERSION = "autoscaling/v1"
 

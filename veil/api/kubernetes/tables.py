@@ -9,9 +9,9 @@ from typing import Any
 
 from veil.api.kinds import Column, Kind
 from veil.api.kubernetes.autoscalers import targets
-from veil.kube_rules.selectors import dig
-from veil.manifest.values.conditions import find_condition
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.values.conditions import find_condition
 
 _NAME = Column("Name", "metadata.name", description="unique within its namespace")
 _SHORT_CHARS = 17

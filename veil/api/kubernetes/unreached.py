@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from contextlib import suppress
 
-from veil.kube_rules.selectors import dig
-from veil.manifest.datasets import datasets_of
-from veil.manifest.references import references
-from veil.store.objects import ObjectStore
-from veil.types import Obj
-from veil.wire.compatibility import OBJECT_UPDATES, release_of
+from veil.base.types import Obj
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.datasets import datasets_of
+from veil.model.manifest.references import references
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.compatibility import OBJECT_UPDATES, release_of
 
 
 def unreached_by(changed: Obj, store: ObjectStore) -> Iterator[str]:

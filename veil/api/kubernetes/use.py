@@ -7,10 +7,10 @@ is confidential.
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 
+from veil.base.types import Obj, metadata_of, rfc3339
 from veil.errors import NotFound
-from veil.rollout.pod_identity import metrics_name
-from veil.types import Obj, metadata_of, rfc3339
-from veil.wire.peers.use import InstanceUse
+from veil.model.rollout.pod_identity import metrics_name
+from veil.model.wire.peers.use import InstanceUse
 
 GROUP = "metrics.k8s.io"
 VERSION = "v1beta1"

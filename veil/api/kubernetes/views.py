@@ -18,6 +18,7 @@ from veil.api.kubernetes.job_labels import with_uid_labels
 from veil.api.kubernetes.pods import identity, is_deleted, pod
 from veil.api.kubernetes.revisions import first_with_template, hash_labels, instances_of, replica_set_counts, with_revision
 from veil.api.ports import Caller
+from veil.base.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.client.kinds import (
     CONTROLLERREVISIONS,
     CORE_NODES,
@@ -31,23 +32,22 @@ from veil.client.kinds import (
     STATEFULSETS,
 )
 from veil.errors import InvalidInput
-from veil.manifest.ending import ended
-from veil.manifest.git_sources import masked
-from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, jobs, volume_claims
-from veil.manifest.kubernetes.forms import KubernetesForm, form_of
-from veil.manifest.kubernetes.init_resources import in_template
-from veil.manifest.kubernetes.task_pools import is_pool
-from veil.manifest.sidecars import lasting
-from veil.manifest.values.whole_figures import with_whole_figures
-from veil.objects import revisions
-from veil.objects.claims import views as claims
-from veil.objects.metadata.notes import for_clients
-from veil.rollout import runs
-from veil.rollout.instance import desired_of, observed_of
-from veil.rollout.pod_identity import SINGLE_POD, is_of_once
-from veil.rollout.work import ALL_SUCCEEDED
-from veil.store.objects import ObjectStore
-from veil.types import LABEL_WORKLOAD, Obj, metadata_of
+from veil.model.manifest.ending import ended
+from veil.model.manifest.git_sources import masked
+from veil.model.manifest.kubernetes import bare_pods, controller_revisions, deployments, jobs, volume_claims
+from veil.model.manifest.kubernetes.forms import KubernetesForm, form_of
+from veil.model.manifest.kubernetes.init_resources import in_template
+from veil.model.manifest.kubernetes.task_pools import is_pool
+from veil.model.manifest.sidecars import lasting
+from veil.model.manifest.values.whole_figures import with_whole_figures
+from veil.model.rollout import runs
+from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.rollout.pod_identity import SINGLE_POD, is_of_once
+from veil.model.rollout.work import ALL_SUCCEEDED
+from veil.model.store.objects import ObjectStore
+from veil.secrecy.objects import revisions
+from veil.secrecy.objects.claims import views as claims
+from veil.secrecy.objects.metadata.notes import for_clients
 
 
 def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
-from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.store.backups.conditions import backup_condition, has_stopped
-from veil.store.backups.records import backed_claims, state_of
-from veil.store.objects import ObjectStore
+from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.store.backups.conditions import backup_condition, has_stopped
+from veil.model.store.backups.records import backed_claims, state_of
+from veil.model.store.objects import ObjectStore
 
 
 def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:

@@ -1,7 +1,8 @@
 """Serves a node's metrics in Prometheus' format: figures from its objects, and the node's own counters.
 
-Like a status, the metrics reveal no capacity or demand, and give no figure for a single member (:mod:`veil.monitoring.metrics`).
-They show the resource use of containers only for the operator's own Instances, wherever these run.
+Like a status, the metrics reveal no capacity or demand, and give no figure for a single member
+(:mod:`veil.base.monitoring.metrics`). They show the resource use of containers only for the operator's own Instances, wherever
+these run.
 """
 
 import asyncio
@@ -19,14 +20,14 @@ from prometheus_client.registry import Collector
 from veil.api.kubernetes.use import UseSource
 from veil.api.metrics.backups import backup_metrics
 from veil.api.metrics.processes import processes
+from veil.base.monitoring import metrics
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.manifest.values.standstill import standstill_field
-from veil.monitoring import metrics
-from veil.objects.nodes import SEEN_BY_ALL
-from veil.store.objects import ObjectStore
-from veil.store.rows import MEMBER_STATUSES
-from veil.types import Obj
-from veil.wire.peers.use import InstanceUse
+from veil.model.manifest.values.standstill import standstill_field
+from veil.model.store.objects import ObjectStore
+from veil.model.store.rows import MEMBER_STATUSES
+from veil.model.wire.peers.use import InstanceUse
+from veil.secrecy.objects.nodes import SEEN_BY_ALL
 
 log = logging.getLogger(__name__)
 

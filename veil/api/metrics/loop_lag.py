@@ -2,8 +2,8 @@
 
 import asyncio
 
-from veil.concurrency.loops import on_beat
-from veil.monitoring import metrics
+from veil.base.concurrency.loops import on_beat
+from veil.base.monitoring import metrics
 
 PERIOD_S = 1.0
 

@@ -8,10 +8,10 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from veil.api.routes.replies import TARGET
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.client.answers import warning_header
-from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import DeadlineExceeded, VeilError
-from veil.kube_rules.duration import parse_go_duration
+from veil.model.kube_rules.duration import parse_go_duration
 
 log = logging.getLogger(__name__)
 

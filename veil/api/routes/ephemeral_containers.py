@@ -20,13 +20,13 @@ from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.targets import RequestTarget, Validation
 from veil.api.validation import admissible
 from veil.api.verbs import patched
+from veil.base.types import Obj
 from veil.client.answers import warning_header
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.kube_rules.ephemeral import FIELD, OF_CONTAINERS, OWN_FIELDS, TARGET
-from veil.kube_rules.selectors import dig
-from veil.manifest.references import references
-from veil.types import Obj
-from veil.wire.peers.execs import EPHEMERAL_MAX_BYTES
+from veil.model.kube_rules.ephemeral import FIELD, OF_CONTAINERS, OWN_FIELDS, TARGET
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.references import references
+from veil.model.wire.peers.execs import EPHEMERAL_MAX_BYTES
 
 _PATH, _JUDGED_AS = f"spec.{FIELD}", "spec.containers[0]"
 

@@ -9,12 +9,12 @@ from veil.api.kinds import WORKLOAD
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.targets import RequestTarget
+from veil.base.types import Obj
 from veil.client import fits
 from veil.errors import InvalidInput
-from veil.manifest.schemas import ANCHORED_KINDS, DEFAULT_NAMESPACE
-from veil.manifest.validation.validate import read
-from veil.rollout.trial_limits import TRIAL_WAIT_MAX_S
-from veil.types import Obj
+from veil.model.manifest.schemas import ANCHORED_KINDS, DEFAULT_NAMESPACE
+from veil.model.manifest.validation.validate import read
+from veil.model.rollout.trial_limits import TRIAL_WAIT_MAX_S
 
 
 class FitRoutes:

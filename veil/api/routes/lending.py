@@ -8,7 +8,7 @@ from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in
 from veil.client.requests import LENDING_PATH
 from veil.errors import InvalidInput
-from veil.lending.changes import TermsChange
+from veil.host.lending.changes import TermsChange
 
 
 class LendingRoutes:

@@ -6,7 +6,6 @@ from functools import partial
 
 from aiohttp import web
 
-from veil.access.rules import ApiAction
 from veil.api import watches
 from veil.api.access import rights
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
@@ -25,14 +24,15 @@ from veil.api.routes.subresources import Subresources
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget, is_true, parse_target
 from veil.api.verbs import Written
+from veil.base.types import Obj, metadata_of
 from veil.client.answers import warning_header
 from veil.client.kinds import PODS
 from veil.client.requests import APPLY
 from veil.errors import InvalidInput
-from veil.manifest.kubernetes.bare_pods import workload_name
-from veil.manifest.kubernetes.once import is_once
-from veil.objects.metadata.finalizers import is_waiting
-from veil.types import Obj, metadata_of
+from veil.model.manifest.kubernetes.bare_pods import workload_name
+from veil.model.manifest.kubernetes.once import is_once
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.objects.metadata.finalizers import is_waiting
 
 EVICTING = ApiAction(verb="create", resource="pods", subresource="eviction")
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 import msgspec
 
 from veil.api.targets import is_number
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.store.objects import Gone
-from veil.types import Obj
+from veil.model.store.objects import Gone
 
 
 def page_of(items: list[Obj], query: Mapping[str, str], version: str) -> tuple[list[Obj], Obj]:

@@ -11,10 +11,10 @@ from aiohttp.typedefs import Handler
 from veil.api.routes.requests import API_BODY_MAX_BYTES
 from veil.api.status import Rejected, code_and_reason, status_of
 from veil.api.targets import RequestTarget
-from veil.channel.remarks import remarks_heard
+from veil.base.monitoring import metrics
 from veil.client.answers import warning_header
+from veil.cluster.channel.remarks import remarks_heard
 from veil.errors import ManifestInvalid, VeilError
-from veil.monitoring import metrics
 
 TARGET = web.RequestKey("target", RequestTarget)
 SUCCESS = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"}

@@ -12,7 +12,7 @@ from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in
 from veil.api.targets import RequestTarget
-from veil.rollout.pod_identity import metrics_name
+from veil.model.rollout.pod_identity import metrics_name
 
 
 class ReportRoutes:

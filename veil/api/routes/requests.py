@@ -7,8 +7,8 @@ from aiohttp import web
 
 from veil.api.kubernetes import protobuf
 from veil.api.targets import Options, parse_options
+from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.types import Obj
 
 API_BODY_MAX_BYTES = 1024 * 1024
 """The largest request body: a workload's body twice (kubectl keeps a copy in an annotation) and room to spare."""
@@ -40,7 +40,7 @@ async def body_of(request: web.Request) -> Any:
 
 
 def _yaml(raw: bytes) -> Any:
-    from veil.manifest.parse import load
+    from veil.model.manifest.parse import load
 
     try:
         documents = load(raw.decode(), "")

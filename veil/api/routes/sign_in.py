@@ -5,14 +5,14 @@ import re
 
 from aiohttp import web
 
-from veil.access.users import Unauthenticated
 from veil.api.access.access_log import PERSON
 from veil.api.access.tls import ApiCertificates
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import message_in
+from veil.api.signin.sign_ins import SignIns
 from veil.client import sign_in
 from veil.errors import Forbidden, InvalidInput
-from veil.signin.sign_ins import SignIns
+from veil.secrecy.access.users import Unauthenticated
 
 _LOOPBACK = re.compile(r"http://127\.0\.0\.1:[0-9]{1,5}/callback")
 

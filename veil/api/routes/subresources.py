@@ -5,7 +5,6 @@ from functools import partial
 
 from aiohttp import web
 
-from veil.access.rules import ApiAction
 from veil.api.access import rights
 from veil.api.access.actions import action_on
 from veil.api.access.guard import PERMIT
@@ -21,13 +20,14 @@ from veil.api.streams import execs, forwards, logs, uplinks
 from veil.api.streams.attach import attach, attach_with_input, has_input
 from veil.api.targets import AUDITS, EVICTION, SESSION_SUBRESOURCES, RequestTarget, is_true
 from veil.api.verbs import patched
+from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
 from veil.errors import Forbidden, NotFound
-from veil.kube_rules import ephemeral
-from veil.kube_rules.selectors import dig
-from veil.manifest.kubernetes.task_pools import is_pool
-from veil.types import Obj
+from veil.model.kube_rules import ephemeral
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.kubernetes.task_pools import is_pool
+from veil.secrecy.access.rules import ApiAction
 
 AS_SITE = ApiAction(verb="list", group=GROUP, resource="datasets")
 """A user needs this, besides the right to a log, to read what a program prints of the organisation's datasets."""

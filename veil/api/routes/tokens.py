@@ -2,18 +2,18 @@
 
 from aiohttp import web
 
-from veil.access.rules import ApiAction
-from veil.access.users import Grant
 from veil.api.access.access_log import CREATED
 from veil.api.access.authentication import CREDENTIAL
 from veil.api.access.guard import user_of
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import message_in
+from veil.api.signin.tokens import IssuedToken, IssuedTokens
 from veil.client.kinds import RBAC_GROUP
 from veil.client.sign_in import TOKENS, TokenWish
 from veil.errors import Forbidden, InvalidInput, NotFound, did_you_mean
-from veil.signin.tokens import IssuedToken, IssuedTokens
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.access.users import Grant
 
 
 class TokenRoutes:

@@ -5,10 +5,10 @@ from collections.abc import AsyncIterator
 from veil.api.ports import ExecSource, LogSource
 from veil.api.streams.execs import Query
 from veil.api.targets import is_true
+from veil.base.types import LogOptions, Obj
 from veil.errors import InvalidInput
-from veil.kube_rules import ephemeral
-from veil.runtime.ports import ExecSession
-from veil.types import LogOptions, Obj
+from veil.host.runtime.ports import ExecSession
+from veil.model.kube_rules import ephemeral
 
 
 def has_input(pod: Obj, query: Query) -> bool:

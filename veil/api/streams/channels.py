@@ -17,7 +17,7 @@ from veil.api.status import Rejected
 from veil.api.streams import spdy, spdy_upgrade
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
-from veil.wire.peers.execs import EXEC_CHUNK_MAX_BYTES
+from veil.model.wire.peers.execs import EXEC_CHUNK_MAX_BYTES
 
 log = logging.getLogger(__name__)
 

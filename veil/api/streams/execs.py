@@ -16,11 +16,11 @@ from veil.api.ports import ExecSource
 from veil.api.status import status_of
 from veil.api.streams.channels import ERROR, RESIZE, STDIN, StreamChannels, open_channels
 from veil.api.targets import is_true
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.types import Obj
 from veil.errors import Forbidden, InvalidInput, VeilError
-from veil.runtime.ports import ExecSession
-from veil.types import Obj
-from veil.wire.peers.execs import COMMAND_MAX_WORDS
+from veil.host.runtime.ports import ExecSession
+from veil.model.wire.peers.execs import COMMAND_MAX_WORDS
 
 log = logging.getLogger(__name__)
 

@@ -19,9 +19,9 @@ from veil.api.status import Rejected
 from veil.api.streams import spdy, spdy_upgrade
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_number
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
-from veil.runtime.ports import ExecSession
+from veil.host.runtime.ports import ExecSession
 
 log = logging.getLogger(__name__)
 

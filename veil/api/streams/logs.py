@@ -13,9 +13,9 @@ from aiohttp import web
 
 from veil.api.ports import LogSource
 from veil.api.targets import is_number, is_true
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.types import Clock, LogOptions, Obj
 from veil.errors import InvalidInput, VeilError
-from veil.types import Clock, LogOptions, Obj
 
 FIRST_PIECE_WAIT_S = 0.5
 LOOK_S = 5.0

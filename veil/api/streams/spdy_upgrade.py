@@ -12,7 +12,7 @@ from aiohttp import web
 from aiohttp.http import WebSocketReader
 
 from veil.api.status import Rejected
-from veil.concurrency.loops import cleanup_timeout
+from veil.base.concurrency.loops import cleanup_timeout
 
 UPGRADE = "SPDY/3.1"
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"

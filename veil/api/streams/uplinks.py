@@ -1,4 +1,4 @@
-"""The API passes the bytes of an Instance's uplink (:mod:`veil.uplink`) through a WebSocket, and reads none of them."""
+"""The API passes the bytes of an Instance's uplink (:mod:`veil.host.uplink`) through a WebSocket, and reads none of them."""
 
 import asyncio
 from contextlib import suppress
@@ -9,11 +9,11 @@ from veil.api.ports import UplinkSource
 from veil.api.status import Rejected
 from veil.api.streams.forwards import MESSAGE_MAX_BYTES
 from veil.api.streams.websockets import PatientSocket
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.services.relay import CHUNK_BYTES, Stream
-from veil.types import Obj
-from veil.uplink.frames import PROTOCOL
-from veil.uplink.sockets import until_one_ends
+from veil.host.services.relay import CHUNK_BYTES, Stream
+from veil.host.uplink.frames import PROTOCOL
+from veil.host.uplink.sockets import until_one_ends
 
 
 async def respond(request: web.Request, source: UplinkSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:

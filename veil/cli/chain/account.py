@@ -9,7 +9,7 @@ import click
 from veil.cli.registry.administration import KEYSTORE, PATH, F
 
 if TYPE_CHECKING:
-    from veil.chain.transactions.signer import Signer
+    from veil.cluster.chain.transactions.signer import Signer
 
 
 def account_options(function: F) -> F:
@@ -19,7 +19,7 @@ def account_options(function: F) -> F:
 
 
 def open_account(directory: Path, keystore: str | None, passphrase_file: Path | None) -> "Signer":
-    from veil.chain.transactions.keystore import open_signer
+    from veil.cluster.chain.transactions.keystore import open_signer
 
     def ask(question: str) -> str:
         return str(click.prompt(question, hide_input=True, err=True))

@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.output.log_format import Lines
+from veil.base.processes import child
 from veil.cli.chain.account import account_options, open_account
 from veil.cli.chain.recover import recover
-from veil.cli.groups import CommandGroup
-from veil.cli.output import columns, dump
 from veil.cli.registry.administration import directory_option
-from veil.output.log_format import Lines
-from veil.processes import child
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns, dump
 
 if TYPE_CHECKING:
-    from veil.members_chain.status import ChainStatus
+    from veil.cluster.members_chain.status import ChainStatus
 
 
 @click.group(cls=CommandGroup)
@@ -34,7 +34,7 @@ def install() -> None:
     (h1:) are pinned in Veil. For a machine without Go, copy both programs into a folder and name it in VEIL_CHAIN_PROGRAMS, in
     /etc/default/veil-chain. Veil does not verify those.
     """
-    from veil.members_chain.programs.install import install_programs
+    from veil.cluster.members_chain.programs.install import install_programs
 
     install_programs(lambda text: click.echo(text, err=True))
     click.echo("geth and CometBFT are installed", err=True)
@@ -55,8 +55,8 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
     To outbid the others, a member has to fill whole blocks of 30 million, which burns a year's allowance within minutes. A
     member can still make the chain grow by some hundred megabytes a day for each of its accounts: expel one that does.
     """
-    from veil.members_chain.files import ChainFiles
-    from veil.members_chain.service import ChainService
+    from veil.cluster.members_chain.files import ChainFiles
+    from veil.cluster.members_chain.service import ChainService
 
     ChainFiles(directory).read_genesis()
     child.hide()
@@ -88,7 +88,7 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="the output format")
 def status(directory: Path, output: str | None) -> None:
     """Show the last block, which validators sign, and how many more may fail."""
-    from veil.members_chain.status import chain_status
+    from veil.cluster.members_chain.status import chain_status
 
     current_status = asyncio.run(chain_status(directory))
     click.echo(dump(_document(current_status), output) if output else "\n".join(_lines(current_status)))
@@ -119,7 +119,7 @@ def _document(chain_status: "ChainStatus") -> dict[str, Any]:
 
 
 def _lines(chain_status: "ChainStatus") -> list[str]:
-    from veil.members_chain.status import advice_on
+    from veil.cluster.members_chain.status import advice_on
 
     if chain_status.is_stopped:
         verdict = "no blocks arrive: bring the silent validators back, or see `veil help chain recover`"

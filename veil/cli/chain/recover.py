@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.base.durable import replace_file
 from veil.cli.chain.account import account_options, open_account
 from veil.cli.registry.administration import PATH, directory_option
-from veil.durable import replace_file
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
-    from veil.chain.transactions.signer import Signer
+    from veil.cluster.chain.transactions.signer import Signer
 
 
 @click.command(short_help="remove validators that are lost for good")
@@ -62,8 +62,8 @@ async def _step(file: Path, names: tuple[set[str], set[str]], directory: Path, s
     """
     import msgspec
 
-    from veil.members_chain.recovery import ValidatorRecovery
-    from veil.members_chain.rules.removals import SignedRemoval
+    from veil.cluster.members_chain.recovery import ValidatorRecovery
+    from veil.cluster.members_chain.rules.removals import SignedRemoval
 
     recovery = ValidatorRecovery(directory)
     try:

@@ -3,15 +3,15 @@
 import asyncio
 from pathlib import Path
 
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.standstill import Standstill
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import NODES
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.standstill import Standstill
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.status import chain_status
 from veil.errors import VeilError
-from veil.manifest.values.standstill import standstill_field
-from veil.members_chain.files import ChainFiles
-from veil.members_chain.status import chain_status
+from veil.model.manifest.values.standstill import standstill_field
 
 ANSWER_S = 5.0
 

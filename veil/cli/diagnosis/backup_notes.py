@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable, Iterator
 
-from veil.manifest.claims import claims_of
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.claims import claims_of
 
 
 def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Iterator
 
-from veil.manifest.claims import is_terminating
-from veil.manifest.kubernetes.volume_claims import is_for_one_pod
-from veil.manifest.values.conditions import StatusCondition, find_condition
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.claims import is_terminating
+from veil.model.manifest.kubernetes.volume_claims import is_for_one_pod
+from veil.model.manifest.values.conditions import StatusCondition, find_condition
 
 CLAIM_ENDING = "ClaimEnding"
 

@@ -6,25 +6,25 @@ The node's operator reads the results, so they may have Kubernetes' own words.
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from veil.agent.plan.addresses import LOOPBACK
+from veil.base.settings.groups import KubernetesSettings
+from veil.base.types import NOTHING, Figures, Obj
 from veil.cli.diagnosis.node_checks import ADVICE, CheckResult, Level
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, VeilError
-from veil.pods.installation import guard_problem
-from veil.pods.kinds import CONFIG_MAPS, PODS, QUOTAS
-from veil.pods.marks import OWNER_NAME
-from veil.pods.namespace import KubernetesNamespace, NamespaceObjects, account_config
-from veil.pods.network.pod_network import pod_network
-from veil.pods.network.trial import trial_pod
-from veil.pods.objects.figures import resources_of
-from veil.pods.rights import missing_rights
-from veil.pods.room.keeper import NO_QUOTA
-from veil.pods.room.placeholder import placeholder_pod
-from veil.pods.room.plan import size_of
-from veil.pods.room.quotas import GivenQuota, given_quota
-from veil.settings.groups import KubernetesSettings
-from veil.types import NOTHING, Figures, Obj
-from veil.wire.needs import ContainerResources
+from veil.features.kubernetes_member.installation import guard_problem
+from veil.features.kubernetes_member.kinds import CONFIG_MAPS, PODS, QUOTAS
+from veil.features.kubernetes_member.marks import OWNER_NAME
+from veil.features.kubernetes_member.namespace import KubernetesNamespace, NamespaceObjects, account_config
+from veil.features.kubernetes_member.network.pod_network import pod_network
+from veil.features.kubernetes_member.network.trial import trial_pod
+from veil.features.kubernetes_member.objects.figures import resources_of
+from veil.features.kubernetes_member.rights import missing_rights
+from veil.features.kubernetes_member.room.keeper import NO_QUOTA
+from veil.features.kubernetes_member.room.placeholder import placeholder_pod
+from veil.features.kubernetes_member.room.plan import size_of
+from veil.features.kubernetes_member.room.quotas import GivenQuota, given_quota
+from veil.host.agent.plan.addresses import LOOPBACK
+from veil.model.wire.needs import ContainerResources
 
 ANSWER_S = 30.0
 """How long the API server has for all checks together."""

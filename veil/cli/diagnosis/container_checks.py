@@ -11,15 +11,15 @@ from collections.abc import Iterator
 from itertools import starmap
 from pathlib import Path
 
+from veil.base.processes import subprocesses
+from veil.base.settings.loading import load_settings
 from veil.cli.diagnosis.kernels import kernel_advice
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.errors import ConfigInvalid, RuntimeUnavailable
-from veil.processes import subprocesses
-from veil.runtime.classes import RUNC, only_own_kernels
-from veil.runtime.containerd.isolation import apparmor
-from veil.runtime.containerd.isolation.user_namespace_trial import remembered
-from veil.runtime.machine.programs import search_path
-from veil.settings.loading import load_settings
+from veil.host.runtime.classes import RUNC, only_own_kernels
+from veil.host.runtime.containerd.isolation import apparmor
+from veil.host.runtime.containerd.isolation.user_namespace_trial import remembered
+from veil.host.runtime.machine.programs import search_path
 
 TODO = "see docs/how-to/choose-a-runtime.md for the requirements, then restart the node; a service needs this release's unit file"
 

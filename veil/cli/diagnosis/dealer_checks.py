@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from veil.types import Obj
-from veil.wire.dealers import ONE_DEALER, joint_trust
+from veil.base.types import Obj
+from veil.model.wire.dealers import ONE_DEALER, joint_trust
 
 JOINT_CEREMONY = "rotate the keys with dealers of different organisations (docs/how-to/hold-a-ceremony.md)"
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.cli.output import columns, dump
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.output import columns, dump
 from veil.errors import Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
-from veil.manifest.values.standstill import standstill_condition
+from veil.model.manifest.values.standstill import standstill_condition
 
 _COLOURS = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "red"}
 

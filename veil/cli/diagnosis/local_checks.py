@@ -15,26 +15,26 @@ from pathlib import Path
 
 import psutil
 
-from veil.chain.endpoints import finality
-from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
-from veil.chain.events.first_block import check_first_block
+from veil.base.identity import Identity, peer_id_text
+from veil.base.settings.loading import ENV_FILE, env_lines, load_settings
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Address
 from veil.cli.diagnosis import cluster_checks, quota_checks, route_checks, view_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.cluster.chain.endpoints import finality
+from veil.cluster.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
+from veil.cluster.chain.events.first_block import check_first_block
+from veil.cluster.light_client.sources import reads_through_seats
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
-from veil.fhe.evaluation import installed
-from veil.gitops.render.install import PINNED
-from veil.gitops.render.programs import RenderPrograms
-from veil.identity import Identity, peer_id_text
-from veil.lending.stored import read_terms
-from veil.light_client.sources import reads_through_seats
-from veil.members_chain.files import ChainFiles
-from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
+from veil.features.gitops.render.install import PINNED
+from veil.features.gitops.render.programs import RenderPrograms
+from veil.host.lending.stored import read_terms
+from veil.host.runtime.sockets import unreachable_error
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
-from veil.runtime.sockets import unreachable_error
-from veil.settings.loading import ENV_FILE, env_lines, load_settings
-from veil.settings.node import NodeSettings
-from veil.types import Address
+from veil.secrecy.fhe.evaluation import installed
 
 CONNECT_TIMEOUT_S = 2.0
 

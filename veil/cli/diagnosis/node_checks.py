@@ -8,15 +8,15 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
-from veil.chain.endpoints import finality
+from veil.base.types import Obj
 from veil.cli.diagnosis.dealer_checks import of_dealers
 from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
+from veil.cluster.chain.endpoints import finality
+from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid, Untrusted
-from veil.manifest.values.conditions import StatusCondition, conditions_of
-from veil.mesh.addresses import HOW_TO_BE_DIALLED
-from veil.types import Obj
-from veil.wire.compatibility import release_of
-from veil.wire.released import sentences
+from veil.model.manifest.values.conditions import StatusCondition, conditions_of
+from veil.model.wire.compatibility import release_of
+from veil.model.wire.released import sentences
 
 
 class Level(StrEnum):

@@ -3,12 +3,12 @@
 from collections import defaultdict
 from dataclasses import dataclass, field
 
+from veil.base.identity import peer_id_text
+from veil.base.settings.node import NodeSettings
+from veil.base.types import PeerId
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.identity import peer_id_text
-from veil.mesh.blobs import pushed_files
-from veil.mesh.part_files import part_kind
-from veil.settings.node import NodeSettings
-from veil.types import PeerId
+from veil.cluster.mesh.blobs import pushed_files
+from veil.cluster.mesh.part_files import part_kind
 
 DAY_S = 86_400
 RATES = (("the last day's", 1, 14), ("last week's", 7, 28))

@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from veil.agent.network.networks import bridge_name, interfaces
-from veil.agent.network.own_block import routes_into
+from veil.base.outbound.routes import ROUTES, routes
+from veil.base.settings.node import NodeSettings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.outbound.routes import ROUTES, routes
-from veil.settings.node import NodeSettings
+from veil.host.agent.network.networks import bridge_name, interfaces
+from veil.host.agent.network.own_block import routes_into
 
 SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.0/24", "192.168.162.0/24")))
 """New nodes take one of these: the defaults of Docker, podman, Kubernetes, libvirt and home routers are elsewhere."""

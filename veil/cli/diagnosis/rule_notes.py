@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator, Mapping
 
-from veil.manifest.placement import affinity_of, selects_node
-from veil.manifest.validation.crowding import crowdings, most_selected
-from veil.types import Obj
-from veil.wire.placement_rules import LabelTest, matches
+from veil.base.types import Obj
+from veil.model.manifest.placement import affinity_of, selects_node
+from veil.model.manifest.validation.crowding import crowdings, most_selected
+from veil.model.wire.placement_rules import LabelTest, matches
 
 _REGION_LABEL = "topology.kubernetes.io/region"
 

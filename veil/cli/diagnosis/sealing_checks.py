@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
-from veil.cli.command_client import policy_spec
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
-from veil.wire.compatibility import SEALED_BY_DEFAULT, release_of
+from veil.client.command_line.command_client import policy_spec
+from veil.model.wire.compatibility import SEALED_BY_DEFAULT, release_of
 
 
 def findings(client: BlockingClient) -> Iterator[CheckResult]:

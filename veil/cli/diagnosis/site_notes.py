@@ -1,16 +1,17 @@
 """Adds to `veil why` which site refuses what, whom to ask, and what that operator would run. Pure.
 
-An Instance's message names images and datasets by their positions (:mod:`veil.wire.site_rules`); the template has their names.
+An Instance's message names images and datasets by their positions (:mod:`veil.model.wire.site_rules`); the template has their
+names.
 """
 
 import shlex
 from collections.abc import Iterator, Sequence
 
-from veil.manifest.machine_needs import needs_of
-from veil.types import ClusterId, Obj
-from veil.wire.datasets import dataset_digest
-from veil.wire.needs import MachineNeeds
-from veil.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, refusals_in
+from veil.base.types import ClusterId, Obj
+from veil.model.manifest.machine_needs import needs_of
+from veil.model.wire.datasets import dataset_digest
+from veil.model.wire.needs import MachineNeeds
+from veil.model.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, refusals_in
 
 
 def site_notes(message: str, workload: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:

@@ -4,18 +4,18 @@ import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 
-from veil.chain.client import RegistryChain
-from veil.chain.governance import upgrades
-from veil.chain.governance.time_to_leave import safe_delay_s, too_short
-from veil.chain.governance.timelock_queue import describe_operation
-from veil.chain.governance.unsigned import UnsignedRegistry
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.superseded import superseded
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.governance import upgrades
+from veil.cluster.chain.governance.time_to_leave import safe_delay_s, too_short
+from veil.cluster.chain.governance.timelock_queue import describe_operation
+from veil.cluster.chain.governance.unsigned import UnsignedRegistry
 from veil.errors import VeilError
-from veil.settings.loading import load_settings
-from veil.types import Address
-from veil.wire.compatibility import STANDBY_CHANNEL
-from veil.wire.policy import least_version_in, names_channel
+from veil.model.wire.compatibility import STANDBY_CHANNEL
+from veil.model.wire.policy import least_version_in, names_channel
 
 TODO = "if you disagree, leave before then: `veil node leave`"
 

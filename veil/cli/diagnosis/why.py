@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
+from veil.base.types import Obj
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
 from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.diagnosis.platforms import image_notes, program_notes
-from veil.cli.examples import examples
 from veil.cli.instance_names import instance_called
-from veil.cli.output import dump
-from veil.manifest.values.conditions import StatusCondition, conditions_of, find_condition
-from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT, standstill_condition
-from veil.types import Obj
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump
+from veil.model.manifest.values.conditions import StatusCondition, conditions_of, find_condition
+from veil.model.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT, standstill_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -68,7 +68,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. `keys` explains the renewal of the
     cluster's keys, unless a workload has that name. The exit code is 0 whenever there is an explanation.
     """
-    from veil.cli.hints import in_namespace
+    from veil.client.command_line.hints import in_namespace
     from veil.errors import ConfigInvalid
 
     if (target is None) == (reason is None):
@@ -105,7 +105,7 @@ def _of_reason(reason: str) -> Diagnosis:
 def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Diagnosis]:
     """Returns the diagnoses of the object that ``target`` names. Raises NotFound."""
     from veil.cli.diagnosis.claim_notes import condition_of
-    from veil.cli.missing import ObjectMissing
+    from veil.client.command_line.missing import ObjectMissing
     from veil.client.kinds import CLAIMS, GITSOURCES, HTTPROUTES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
     from veil.errors import ConfigInvalid
 
@@ -229,7 +229,7 @@ def of_ingress(ingress: Obj) -> Diagnosis:
 
 def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
     """Returns what may go wrong because members run an earlier release."""
-    from veil.manifest.earlier_releases import warning
+    from veil.model.manifest.earlier_releases import warning
 
     text = warning(workload.get("spec") or {}, nodes)
     return [_diagnosis("Workload", workload, "Placed", {"reason": "EarlierRelease", "message": text})] if text else []
@@ -269,7 +269,7 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     from veil.cli.diagnosis.rule_notes import affinity_notes, apart_notes
     from veil.cli.diagnosis.site_notes import dataset_notes, site_notes
     from veil.client.kinds import NODES
-    from veil.wire.site_rules import refusals_in
+    from veil.model.wire.site_rules import refusals_in
 
     if refusals_in(diagnosis.message):
         workload, owner = _workload_of(client, where, diagnosis), _owner_of(client, where)
@@ -389,7 +389,7 @@ def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> 
 
 def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
     """Returns what the diagnosed workload asks of nodes."""
-    from veil.manifest.runtime_class import selecting
+    from veil.model.manifest.runtime_class import selecting
 
     workload = _workload_of(client, where, diagnosis)
     spec: Obj = workload.get("spec") or {}
@@ -405,7 +405,7 @@ def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis
     from veil.cli.diagnosis.backup_notes import backup_notes
     from veil.cli.diagnosis.claim_notes import condition_of, waiting_notes
     from veil.client.kinds import CLAIMS, INSTANCES, NODES
-    from veil.manifest.claims import claims_in
+    from veil.model.manifest.claims import claims_in
 
     workload = _workload_of(client, where, diagnosis)
     claims = claims_in(workload, client.list(CLAIMS, where)["items"])
@@ -420,8 +420,8 @@ def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis
 
 def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     from veil.client.kinds import NAMESPACES
-    from veil.manifest.validation.secret_reach import unknown_notes
-    from veil.manifest.values.organisations import FIELD, named_in
+    from veil.model.manifest.validation.secret_reach import unknown_notes
+    from veil.model.manifest.values.organisations import FIELD, named_in
 
     if organisations := placement.get(FIELD) or named_in(client.find(NAMESPACES, where)):
         yield f"{'it' if placement.get(FIELD) else 'its namespace'} allows only nodes of {', '.join(organisations)}"
@@ -437,7 +437,7 @@ def _owner_of(client: "BlockingClient", where: str) -> str:
 def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
     """Yields the missing objects that the workload's template names, as far as this node can read the template."""
     from veil.client.kinds import CLAIMS, find
-    from veil.manifest.references import references
+    from veil.model.manifest.references import references
 
     for ref in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
         if not ref.optional and client.find(find(ref.kind), ref.name, where) is None:
@@ -447,9 +447,9 @@ def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterat
 
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     """Yields where the replica's data is, if it has any: no other node can run the replica."""
-    from veil.identity import parse_peer_id
-    from veil.manifest.steering import places_of
-    from veil.wire.steering import APART, is_at
+    from veil.base.identity import parse_peer_id
+    from veil.model.manifest.steering import places_of
+    from veil.model.wire.steering import APART, is_at
 
     place = (places_of(workload)[replica : replica + 1] or ("",))[0]
     if place == APART:
@@ -472,9 +472,9 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
 
 def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
     """Yields which operators to ask for permission, and how they give it."""
-    from veil.manifest.placement import selects_node
-    from veil.types import GIVEN
-    from veil.wire.offers import LEAVE_LABEL
+    from veil.base.types import GIVEN
+    from veil.model.manifest.placement import selects_node
+    from veil.model.wire.offers import LEAVE_LABEL
 
     named_count = 0
     for node in nodes:
@@ -490,8 +490,8 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
 
 def label_notes(selector: dict[str, str], nodes: list[Obj], affinity: Sequence[Obj] = ()) -> Iterator[str]:
     """Yields the wanted labels that no Active node has, and the nodes that match them and the ``affinity``."""
-    from veil.manifest.placement import selects_node
-    from veil.wire.offers import RUNTIME_LABEL
+    from veil.model.manifest.placement import selects_node
+    from veil.model.wire.offers import RUNTIME_LABEL
 
     active = [node for node in nodes if (node.get("status") or {}).get("phase") == "Active"]
     labels = {node["metadata"]["name"]: node["metadata"].get("labels") or {} for node in active}

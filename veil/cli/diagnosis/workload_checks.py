@@ -5,15 +5,15 @@ from contextlib import suppress
 
 import msgspec
 
+from veil.base.types import Obj
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import CLAIMS, CRONJOBS, GITSOURCES, GROUP, NAMESPACES, WORKLOADS, Resource
 from veil.client.requests import PERMITTED, Call
 from veil.errors import Forbidden, NotFound
-from veil.gitops.editors import AS_EDITOR, is_marked
-from veil.manifest.validation.lost_limits import zero_sizes
-from veil.manifest.validation.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
-from veil.types import Obj
+from veil.features.gitops.editors import AS_EDITOR, is_marked
+from veil.model.manifest.validation.lost_limits import zero_sizes
+from veil.model.manifest.validation.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
 
 _REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import click
 
-from veil.cli.examples import examples
+from veil.base.types import Obj
 from veil.cli.founding.questions import answer, directory_option
 from veil.cli.founding.running import file_errors, run_interruptibly
-from veil.cli.output import dump, progress
 from veil.cli.registry.administration import output_option
-from veil.types import Obj
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, progress
 
 
 @click.command(epilog=examples({"approve, and type the words as you hear them": "veil approve lab"}))
@@ -44,7 +44,7 @@ def approve(name: str | None, words: str | None, directory: Path, output: str) -
 
 async def _approve(directory: Path, name: str, words: str | None) -> Obj:
     from veil.cli.founding.council import own_cluster
-    from veil.founding.approval import GAINS, approve_heard, invitation_fields, requests_of
+    from veil.node.founding.approval import GAINS, approve_heard, invitation_fields, requests_of
 
     async with own_cluster(directory) as cluster:
         join_requests = await requests_of(cluster.council, name)

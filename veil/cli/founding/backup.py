@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.examples import examples
+from veil.base.durable import replacing, sync_folder
 from veil.cli.founding.questions import directory_option
 from veil.cli.founding.running import file_errors
-from veil.cli.output import print_warning
-from veil.durable import replacing, sync_folder
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import print_warning
 from veil.errors import ConfigInvalid, Conflict, InvalidInput
 
 if TYPE_CHECKING:
-    from veil.node_backup.archive import NodeBackup
+    from veil.cli.node_backup.archive import NodeBackup
 
 
 @click.command(short_help="save the node in one file", epilog=examples({"back up this machine": "veil node backup node.backup"}))
@@ -30,7 +30,7 @@ def backup(file: str, directory: Path) -> None:
     The node may be running. FILE is not encrypted, and only its owner can read it; - is the standard output. It replaces only an
     earlier backup of this node. It has no data of claims: `veil backup` saves that.
     """
-    from veil.node_backup.saving import make_backup
+    from veil.cli.node_backup.saving import make_backup
 
     node_backup, warnings = make_backup(directory, time.time())
     if file != "-":
@@ -48,7 +48,7 @@ def backup(file: str, directory: Path) -> None:
 
 
 def _check_target(path: Path, directory: Path, backup: "NodeBackup") -> None:
-    from veil.node_backup.archive import NodeBackup
+    from veil.cli.node_backup.archive import NodeBackup
 
     if path.is_relative_to(directory.resolve()):
         raise ConfigInvalid(f"{path} would be lost with the node", hint=f"name a file outside {directory}")

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import click
 
-from veil.cli.output import columns, dump
 from veil.cli.registry.administration import registry
+from veil.client.command_line.output import columns, dump
 from veil.errors import ConfigInvalid
-from veil.founding.answers import members_answers
-from veil.founding.approval import OwnCluster, cluster_at, invitation_fields
+from veil.node.founding.answers import members_answers
+from veil.node.founding.approval import OwnCluster, cluster_at, invitation_fields
 
 
 @asynccontextmanager

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.examples import examples
 from veil.cli.founding.questions import answer, ask_address, ask_lending, ask_share, machine_options, refuse_changes
 from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.nodes.first_share import warn_of_kept_terms
 from veil.cli.registry.administration import output_option
+from veil.client.command_line.examples import examples
 
 if TYPE_CHECKING:
     from veil.cli.founding.machine import NewMachine
@@ -47,13 +47,13 @@ def found(
     The command asks for what is missing, checks the machine, starts a chain and the node as services, and makes a namespace and
     a kubeconfig. Run it again after an interruption. Then invite the other founders with `veil invite`.
     """
-    from veil.chain.organisation_names import name_word
     from veil.cli.founding.machine import NewMachine
     from veil.cli.founding.report import print_report
+    from veil.cluster.chain.organisation_names import name_word
     from veil.errors import ConfigInvalid
-    from veil.founding.answers import OperatorAnswers, read_answers
-    from veil.founding.invitation import Charter
-    from veil.wire.names import LABEL
+    from veil.model.wire.names import LABEL
+    from veil.node.founding.answers import OperatorAnswers, read_answers
+    from veil.node.founding.invitation import Charter
 
     terms = None
     if (answers := read_answers(directory)) is None:
@@ -100,11 +100,11 @@ async def _found(machine: "NewMachine") -> None:
 
 
 async def _deploy(machine: "NewMachine") -> None:
-    from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
-    from veil.chain.transactions.signer import LocalSigner
-    from veil.channel.contract import channel_creation
-    from veil.founding.answers import key_file
-    from veil.members_chain.founding import make_genesis, prepare
+    from veil.cluster.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
+    from veil.cluster.chain.transactions.signer import LocalSigner
+    from veil.cluster.channel.contract import channel_creation
+    from veil.cluster.members_chain.founding import make_genesis, prepare
+    from veil.node.founding.answers import key_file
 
     directory, answers = machine.directory, machine.answers
     deployer = LocalSigner.load(key_file(directory, "deployer.key"))

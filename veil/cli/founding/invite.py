@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import parse_duration
-from veil.cli.examples import examples
+from veil.base.types import rfc3339
 from veil.cli.founding.questions import directory_option
 from veil.cli.founding.running import file_errors, run_interruptibly
-from veil.cli.output import dump, progress
 from veil.cli.registry.administration import output_option
+from veil.client.command_line.connection import parse_duration
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, progress
 from veil.errors import ConfigInvalid, Conflict, NotFound
-from veil.types import rfc3339
 
 if TYPE_CHECKING:
-    from veil.founding.approval import OwnCluster
-    from veil.founding.invitation import InvitationLine
+    from veil.node.founding.approval import OwnCluster
+    from veil.node.founding.invitation import InvitationLine
 
 
 # Many arguments: click passes one for each option.
@@ -52,7 +52,7 @@ def invite(
     a machine of your own organisation. Without, it is an organisation that has no vote.
     """
     from veil.cli.founding.council import print_invitations
-    from veil.founding.reception import PORT
+    from veil.node.founding.reception import PORT
 
     if node + witness + lists + revoke > 1 or bool(name) == lists:
         raise click.UsageError("Give a NAME with at most one of --node, --witness and --revoke, or give only --list.")
@@ -79,15 +79,15 @@ def invite(
 async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_small: bool) -> "InvitationLine":
     from msgspec.structs import asdict
 
-    from veil.chain.organisation_names import name_word
-    from veil.chain.organisations.requests import JoinKind
+    from veil.base.identity import Identity
     from veil.cli.founding.council import own_cluster
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import CORE_NAMESPACES
-    from veil.founding.invitation import InvitationLine, SmallLine, keep_line, kept_lines
-    from veil.identity import Identity
-    from veil.services.encryption import certificate_of
-    from veil.wire.codec import sha256
+    from veil.cluster.chain.organisation_names import name_word
+    from veil.cluster.chain.organisations.requests import JoinKind
+    from veil.host.services.encryption import certificate_of
+    from veil.model.wire.codec import sha256
+    from veil.node.founding.invitation import InvitationLine, SmallLine, keep_line, kept_lines
 
     name_word(name)
     async with own_cluster(directory) as cluster:
@@ -131,8 +131,8 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_sm
 
 
 async def _check_small_members(cluster: "OwnCluster") -> None:
-    from veil.wire.compatibility import SMALL_MEMBERS
-    from veil.wire.policy import least_version_in
+    from veil.model.wire.compatibility import SMALL_MEMBERS
+    from veil.model.wire.policy import least_version_in
 
     if not SMALL_MEMBERS.is_in(least_version_in(await cluster.chain.get_policy())):
         hint = f"once all nodes have it, vote with `veil policy set --least-version {SMALL_MEMBERS.version}`"
@@ -142,8 +142,8 @@ async def _check_small_members(cluster: "OwnCluster") -> None:
 async def _with_checkpoint(line: "InvitationLine", cluster: "OwnCluster") -> "InvitationLine":
     from msgspec.structs import asdict
 
-    from veil.founding.invitation import CheckpointLine, SmallLine
-    from veil.wire.compatibility import CHECKPOINTS
+    from veil.model.wire.compatibility import CHECKPOINTS
+    from veil.node.founding.invitation import CheckpointLine, SmallLine
 
     if isinstance(line, SmallLine):
         return line

@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.examples import examples
+from veil.base.types import Address, PeerId, rfc3339
 from veil.cli.founding.questions import answer, ask_address, ask_lending, ask_share, is_attended, machine_options, refuse_changes
 from veil.cli.founding.running import file_errors, run_interruptibly
 from veil.cli.nodes.first_share import warn_of_kept_terms
 from veil.cli.registry.administration import output_option
+from veil.client.command_line.examples import examples
 from veil.errors import ConfigInvalid, DigestMismatch, InvalidInput, Refused
-from veil.types import Address, PeerId, rfc3339
 
 if TYPE_CHECKING:
     from veil.cli.founding.machine import NewMachine
-    from veil.founding.invitation import InvitationLine
-    from veil.founding.reception import JoinProgress
+    from veil.node.founding.invitation import InvitationLine
+    from veil.node.founding.reception import JoinProgress
 
 CONFIRM = "Has a member whom you know told you by telephone that the six words matched?"
 
@@ -49,8 +49,8 @@ def join(
 
     from veil.cli.founding.machine import NewMachine
     from veil.cli.founding.report import print_report
-    from veil.founding.answers import OperatorAnswers, read_answers
-    from veil.founding.invitation import parse_line
+    from veil.node.founding.answers import OperatorAnswers, read_answers
+    from veil.node.founding.invitation import parse_line
 
     line = parse_line("".join(invitation)) if invitation else None
     terms = None
@@ -91,7 +91,7 @@ def _ask_line() -> "InvitationLine":
 
     Mail programs break the line, and the shell would run the other pieces.
     """
-    from veil.founding.invitation import parse_line
+    from veil.node.founding.invitation import parse_line
 
     text = answer(None, "INVITATION", "The line from the inviter's mail")
     while True:
@@ -131,10 +131,10 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
 
 
 async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
-    from veil.chain.organisations.requests import sign_request
-    from veil.founding.invitation import checkpoint_in, seats_in
-    from veil.founding.reception import ask_inviter
-    from veil.founding.words import six_words
+    from veil.cluster.chain.organisations.requests import sign_request
+    from veil.node.founding.invitation import checkpoint_in, seats_in
+    from veil.node.founding.reception import ask_inviter
+    from veil.node.founding.words import six_words
 
     note, host = machine.steps.note, machine.answers.address
     request = await sign_request(line.terms, ticket=line.ticket, identity=machine.identity, account=machine.account, host=host)
@@ -160,10 +160,10 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
 
 def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> None:
     """Stores the seats that the six words cover. The inviter only adds their addresses."""
-    from veil.founding.invitation import seats_in
-    from veil.founding.reception import SmallJoinProgress
-    from veil.light_client.sources import write_sources
-    from veil.wire.peers.light_client import ChainSource, ChainSources
+    from veil.cluster.light_client.sources import write_sources
+    from veil.model.wire.peers.light_client import ChainSource, ChainSources
+    from veil.node.founding.invitation import seats_in
+    from veil.node.founding.reception import SmallJoinProgress
 
     addresses = {seat.peer: seat.addresses for seat in admission.seats} if isinstance(admission, SmallJoinProgress) else {}
     seats = tuple(ChainSource(peer=peer, addresses=addresses.get(peer, ())) for peer in seats_in(line))
@@ -172,9 +172,9 @@ def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admissi
 
 def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> str:
     """Returns the URL of this machine's endpoint of the members' chain. A small member's node serves that itself."""
-    from veil.members_chain.files import ChainAddress
-    from veil.members_chain.founding import prepare
-    from veil.members_chain.rules.genesis import Genesis
+    from veil.cluster.members_chain.files import ChainAddress
+    from veil.cluster.members_chain.founding import prepare
+    from veil.cluster.members_chain.rules.genesis import Genesis
 
     if machine.answers.is_small:
         return ChainAddress(machine.answers.address).rpc_url

@@ -14,49 +14,49 @@ from pathlib import Path
 import psutil
 from msgspec import structs
 
-from veil.chain.endpoints.endpoint import reach
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.governance.deploy import NOWHERE
-from veil.chain.organisations.requests import JoinKind
-from veil.chain.records import organisation_role
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.durable import replace_file
+from veil.base.identity import Identity
+from veil.base.settings.loading import ENV_FILE, load_settings, read_env_file
+from veil.base.settings.node import NodeSettings, settings_by_variable
+from veil.base.types import Address
+from veil.cli.dev_cluster.steps import Steps
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import Level
 from veil.cli.founding.report import own_node, unmet
+from veil.cli.node_backup.restoring import is_half_restored
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
 from veil.cli.nodes.first_share import store_terms
-from veil.cli.output import print_warning
 from veil.cli.registry import administration
 from veil.cli.registry.values import ether
 from veil.client import kubeconfig
 from veil.client.blocking import BlockingClient, unix_config
+from veil.client.command_line.output import print_warning
 from veil.client.kinds import CORE_NAMESPACES, NODES
-from veil.dev.steps import Steps
-from veil.durable import replace_file
+from veil.cluster.chain.endpoints.endpoint import reach
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.governance.deploy import NOWHERE
+from veil.cluster.chain.organisations.requests import JoinKind
+from veil.cluster.chain.records import organisation_role
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.members_chain import files
+from veil.cluster.members_chain.checkpoint import has_reached
+from veil.cluster.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
+from veil.cluster.members_chain.status import chain_status
+from veil.cluster.mesh.interfaces import machine_addresses
+from veil.cluster.mesh.loopback import is_dev_machine, listen_host
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
-from veil.fhe.evaluation import installed
-from veil.founding import reception
-from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
-from veil.founding.invitation import CheckpointLine
-from veil.founding.services import DetachedServices, SystemdServices
-from veil.founding.units import has_systemd
-from veil.homes.automatic import AUTOMATIC, LABEL
-from veil.identity import Identity
-from veil.lending.stored import FILE as TERMS_FILE
-from veil.lending.terms import Terms
-from veil.members_chain import files
-from veil.members_chain.checkpoint import has_reached
-from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
-from veil.members_chain.status import chain_status
-from veil.mesh.interfaces import machine_addresses
-from veil.mesh.loopback import is_dev_machine, listen_host
+from veil.host.lending.stored import FILE as TERMS_FILE
+from veil.host.lending.terms import Terms
+from veil.model.wire.objects import namespace_id
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.node_backup.restoring import is_half_restored
-from veil.settings.loading import ENV_FILE, load_settings, read_env_file
-from veil.settings.node import NodeSettings, settings_by_variable
-from veil.types import Address
-from veil.wire.objects import namespace_id
+from veil.node.founding import reception
+from veil.node.founding.answers import FILE, OperatorAnswers, key_file, write_answers
+from veil.node.founding.invitation import CheckpointLine
+from veil.node.founding.services import DetachedServices, SystemdServices
+from veil.node.founding.units import has_systemd
+from veil.secrecy.fhe.evaluation import installed
+from veil.secrecy.homes.automatic import AUTOMATIC, LABEL
 
 POLL_S = 1.0
 NOTE_S = 10.0

@@ -12,7 +12,7 @@ from veil.cli.registry.administration import DIRECTORY_HELP, PATH, USUAL_DIRECTO
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
-    from veil.lending.terms import Terms
+    from veil.host.lending.terms import Terms
 
 PERCENT = click.IntRange(1, 100)
 

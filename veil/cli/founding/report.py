@@ -6,22 +6,22 @@ from pathlib import Path
 
 import click
 
-from veil.chain.organisations.council import council_of
-from veil.cli.output import columns, dump
+from veil.base.settings.loading import ENV_FILE
+from veil.base.types import Obj
 from veil.cli.registry.administration import print_fields, registry_read
 from veil.client.blocking import BlockingClient, unix_config
+from veil.client.command_line.output import columns, dump
 from veil.client.kinds import KEYEPOCHS, NODES
+from veil.cluster.chain.organisations.council import council_of
+from veil.cluster.light_client.sources import reads_through_seats
+from veil.cluster.members_chain.files import ChainFiles
 from veil.errors import ConfigInvalid, Unavailable
-from veil.founding.answers import members_answers, read_answers
-from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
-from veil.founding.survival import TWO_ORGANISATIONS
-from veil.light_client.sources import reads_through_seats
-from veil.manifest.values.conditions import StatusCondition, conditions_of
-from veil.manifest.values.standstill import standstill_condition
-from veil.members_chain.files import ChainFiles
+from veil.model.manifest.values.conditions import StatusCondition, conditions_of
+from veil.model.manifest.values.standstill import standstill_condition
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.settings.loading import ENV_FILE
-from veil.types import Obj
+from veil.node.founding.answers import members_answers, read_answers
+from veil.node.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
+from veil.node.founding.survival import TWO_ORGANISATIONS
 
 NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")
 OF_KEYS = ("KeysReady", "KeysRenewed", "FheReady")

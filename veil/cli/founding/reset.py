@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 
-from veil.cli.examples import examples
 from veil.cli.founding.questions import directory_option
 from veil.cli.founding.running import file_errors
-from veil.cli.output import dump, print_warning
 from veil.cli.registry.administration import output_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, print_warning
 from veil.errors import ConfigInvalid
 
 EXAMPLES = {
@@ -54,10 +54,10 @@ def reset(directory: Path, keys: bool, claims: bool, yes: bool, output: str) -> 
 
     Keys and claims stay, so the node can start again. It stays a member too: to retire it, run `veil node leave` first.
     """
-    from veil.dev.steps import Steps
-    from veil.node_reset.footprint import find_footprint
-    from veil.node_reset.needs import cluster_needs
-    from veil.node_reset.reset import check_reset, reset_node
+    from veil.cli.dev_cluster.steps import Steps
+    from veil.cli.node_reset.footprint import find_footprint
+    from veil.cli.node_reset.needs import cluster_needs
+    from veil.cli.node_reset.reset import check_reset, reset_node
 
     warnings, log = Warnings(), logging.getLogger("veil")
     log.addHandler(warnings)

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import click
 
-from veil.cli.examples import examples
 from veil.cli.founding.questions import ask_address, directory_option
 from veil.cli.founding.running import file_errors, run_interruptibly
+from veil.client.command_line.examples import examples
 
 
 @click.command(
@@ -26,7 +26,7 @@ def restore(file: str, address: str | None, peers: tuple[str, ...], no_systemd: 
     in the environment replace those of the backup. Run it again after an interruption. It restores no data of claims.
     """
     from veil.cli.founding.restored_machine import RestoredMachine
-    from veil.node_backup.archive import NodeBackup
+    from veil.cli.node_backup.archive import NodeBackup
 
     with click.open_file(file, "rb") as stream:
         backup = NodeBackup.from_bytes(stream.read())

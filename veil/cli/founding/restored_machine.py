@@ -9,27 +9,27 @@ import click
 import msgspec
 from msgspec import structs
 
+from veil.base.identity import Identity, parse_peer_id
+from veil.base.settings import env_file
+from veil.base.settings.loading import ENV_FILE, load_settings
+from veil.base.settings.node import settings_by_variable
+from veil.base.types import Secret, rfc3339
 from veil.cli.founding.machine import NewMachine
+from veil.cli.node_backup.archive import NodeBackup
+from veil.cli.node_backup.old_machine import still_runs
+from veil.cli.node_backup.relocating import at_address, in_directory
+from veil.cli.node_backup.restoring import RestoredDirectory
+from veil.cli.node_backup.saving import named_files
 from veil.cli.nodes.init import address_settings
-from veil.cli.output import print_warning
+from veil.client.command_line.output import print_warning
+from veil.cluster.members_chain.files import PORT, ChainAddress, ChainFiles
+from veil.cluster.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id, with_port
+from veil.cluster.members_chain.programs.install import FOLDERS
+from veil.cluster.mesh.addresses import parse_place
+from veil.cluster.mesh.own_address import SETTING, hosts_in
 from veil.errors import ConfigInvalid, Conflict
-from veil.founding.answers import FILE, OperatorAnswers, members_answers
-from veil.identity import Identity, parse_peer_id
-from veil.members_chain.files import PORT, ChainAddress, ChainFiles
-from veil.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id, with_port
-from veil.members_chain.programs.install import FOLDERS
-from veil.mesh.addresses import parse_place
-from veil.mesh.own_address import SETTING, hosts_in
-from veil.node_backup.archive import NodeBackup
-from veil.node_backup.old_machine import still_runs
-from veil.node_backup.relocating import at_address, in_directory
-from veil.node_backup.restoring import RestoredDirectory
-from veil.node_backup.saving import named_files
-from veil.settings import env_file
-from veil.settings.loading import ENV_FILE, load_settings
-from veil.settings.node import settings_by_variable
-from veil.types import Secret, rfc3339
-from veil.wire.codec import decode, encode
+from veil.model.wire.codec import decode, encode
+from veil.node.founding.answers import FILE, OperatorAnswers, members_answers
 
 _CHAIN_ADDRESS, _CHAIN_PEERS = "chain/address.json", "chain/peers.json"
 _PEER_HINT = "give --peer PEER@HOST. On another member, `veil get nodes -o yaml` shows both"

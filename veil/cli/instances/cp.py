@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.instances.pick_instance import running_instance
+from veil.client.command_line.connection import NodeConnection, namespace_option
 
 if TYPE_CHECKING:
     from veil.client.execs import Channels

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.cli.completion_words import instances
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
 from veil.cli.instances.pick_instance import running_instance
-from veil.concurrency.task_set import cancel_and_wait
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
 
 if TYPE_CHECKING:
     from veil.client.execs import Channels

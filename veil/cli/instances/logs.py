@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli import completion_words
-from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
-from veil.cli.examples import examples
 from veil.cli.instance_names import instance_called
-from veil.cli.output import print_error
+from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration, selector_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import print_error
 from veil.errors import VeilError
-from veil.manifest.values.conditions import conditions_of
+from veil.model.manifest.values.conditions import conditions_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -104,7 +104,7 @@ def logs(
 
 def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     """Returns the instances that ``target`` means. Raises NotFound, Forbidden."""
-    from veil.cli.missing import ObjectMissing
+    from veil.client.command_line.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS, find
     from veil.errors import ConfigInvalid, Forbidden, NotFound
 

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from veil.cli.instance_names import instance_called
 
 if TYPE_CHECKING:
-    from veil.cli.connection import NodeConnection
+    from veil.client.command_line.connection import NodeConnection
 
 
 def running_instance(connection: "NodeConnection", target: str, where: str) -> str:
@@ -13,11 +13,11 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
 
     Raises ConfigInvalid, NotFound.
     """
-    from veil.cli.connection import names_of
-    from veil.cli.missing import ObjectMissing
+    from veil.base.types import LABEL_WORKLOAD
+    from veil.client.command_line.connection import names_of
+    from veil.client.command_line.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, WORKLOADS
     from veil.errors import ConfigInvalid, NotFound
-    from veil.types import LABEL_WORKLOAD
 
     resource, name = names_of((target,))[0] if "/" in target else (None, target)
     if resource and resource.kind not in ("Instance", "Pod") and not resource.is_workload:

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.completion_words import instances
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
 from veil.cli.instances.pick_instance import running_instance
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
 
 if TYPE_CHECKING:
     from veil.client.kubeconfig import KubeConfig
@@ -57,7 +57,7 @@ def _pair(word: str) -> tuple[int, int]:
 
 
 async def _serve(config: "KubeConfig", namespace: str, instance: str, pairs: list[tuple[int, int]], address: str) -> None:
-    from veil.cli.output import print_error
+    from veil.client.command_line.output import print_error
     from veil.client.forwards import forward
     from veil.errors import ConfigInvalid, VeilError
 

@@ -3,8 +3,8 @@
 import click
 
 from veil.cli import completion_words
-from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.instance_names import instance_called
+from veil.client.command_line.connection import NodeConnection, namespace_option
 
 
 @click.command()

@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
-from veil.cli.examples import examples
-from veil.cli.groups import CommandGroup
 from veil.cli.older_nodes import as_known_to
-from veil.manifest.values.conditions import find_condition
+from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, parse_duration
+from veil.client.command_line.examples import examples
+from veil.client.command_line.groups import CommandGroup
+from veil.model.manifest.values.conditions import find_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path, PurePosixPath
 
-from veil.cli.output import print_warning
+from veil.client.command_line.output import print_warning
 from veil.client.execs import Channels
 from veil.errors import ConfigInvalid, ContainerFailed, InvalidInput, NotFound
 

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option, selector_option
-from veil.cli.output import columns, dump, print_warning
-from veil.output.screen import unguarded
+from veil.base.output.screen import unguarded
+from veil.client.command_line.connection import NodeConnection, namespace_option, selector_option
+from veil.client.command_line.output import columns, dump, print_warning
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -62,10 +62,10 @@ _FIGURES = {"cpu": "cpuMilli", "memory": "memoryBytes", "disk": "diskBytes"}
 
 def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str, Any]]:
     """Returns what each instance uses. Raises NotFound if the node serves no metrics."""
+    from veil.base.types import LABEL_BORROWER
     from veil.client.kinds import PODS, Resource
     from veil.errors import NotFound
-    from veil.kube_rules.quantity import parse_bytes, parse_cpu
-    from veil.types import LABEL_BORROWER
+    from veil.model.kube_rules.quantity import parse_bytes, parse_cpu
 
     metrics = Resource(kind="PodMetrics", plural=PODS.plural, group="metrics.k8s.io", version="v1beta1")
     try:
@@ -88,8 +88,8 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
 def _without_figures(client: "BlockingClient", where: str, selector: str, usages: list[dict[str, Any]]) -> list[str]:
     """Returns the names of the running instances that ``usages`` lacks."""
     from veil.client.kinds import INSTANCES
-    from veil.manifest.kubernetes.task_pools import is_pool
-    from veil.rollout.pod_identity import metrics_name
+    from veil.model.manifest.kubernetes.task_pools import is_pool
+    from veil.model.rollout.pod_identity import metrics_name
 
     measured = {(usage["namespace"], usage["name"]) for usage in usages}
     instances = [instance for instance in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(instance)]

@@ -8,11 +8,11 @@ from typing import Any
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.examples import examples
-from veil.cli.output import columns, dump, print_warning
+from veil.base.output.printable import printable
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import columns, dump, print_warning
 from veil.errors import NotFound
-from veil.output.printable import printable
 
 _TITLES = {
     "cpuHours": "CPU-HOURS",

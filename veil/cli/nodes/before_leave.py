@@ -24,8 +24,8 @@ def is_running(directory: Path) -> bool:
 
 def refuse_with_remains(directory: Path) -> None:
     """Raises Conflict while the journal of a node that is not running has replicas: containers go on without the node."""
-    from veil.identity import Identity
-    from veil.store.journal import Journal
+    from veil.base.identity import Identity
+    from veil.model.store.journal import Journal
 
     path = directory / "journal.db"
     if not path.exists():

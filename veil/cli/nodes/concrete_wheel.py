@@ -7,9 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from veil.base.processes import subprocesses
 from veil.errors import ConfigInvalid, Unavailable
-from veil.fhe.evaluation import installed
-from veil.processes import subprocesses
+from veil.secrecy.fhe.evaluation import installed
 
 WHEEL_PYTHON = "3.11"
 """The library comes from the wheel for this version of Python, whichever version runs Veil."""

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection, parse_duration
-from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, F, optional_directory_option, print_call_option, prints_call, registry_read
+from veil.client.command_line.connection import NodeConnection, parse_duration
+from veil.client.command_line.output import print_warning
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -62,7 +62,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
     With --force all guests end after the notice that `veil lend` shows, and their claims keep their data. That deadline holds
     until you uncordon the node.
     """
-    from veil.lending.drain_warnings import drain_warnings
+    from veil.host.lending.drain_warnings import drain_warnings
 
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
@@ -156,8 +156,8 @@ def _set(connection: NodeConnection, node: str, keystore: "Path | str | None", d
 
 
 def client_of(connection: NodeConnection, directory: Path | None) -> "BlockingClient":
-    from veil.cli.command_client import CommandClient
     from veil.client.blocking import unix_config
+    from veil.client.command_line.command_client import CommandClient
 
     return connection.client() if directory is None else CommandClient(unix_config(directory / "api.sock"))
 
@@ -176,7 +176,7 @@ def _report(node: str, *, cordoned: bool, changed: bool) -> None:
 
 
 async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, cordoned: bool) -> None:
-    from veil.chain.ports import NodeStatus
+    from veil.cluster.chain.ports import NodeStatus
     from veil.errors import NotFound, did_you_mean
 
     async with registry_read(directory, keystore) as (chain, projection):

@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.groups import CommandGroup
-from veil.cli.output import dump, print_warning
 from veil.cli.registry.administration import directory_option
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import dump, print_warning
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 
 if TYPE_CHECKING:
-    from veil.datasets.judging import DatasetTerms
-    from veil.datasets.programs import DatasetProgram
-    from veil.datasets.site import DatasetFiles
+    from veil.host.datasets.judging import DatasetTerms
+    from veil.host.datasets.programs import DatasetProgram
+    from veil.host.datasets.site import DatasetFiles
 
 _DIGEST = re.compile(r"(?:[^@\s]+@)?(sha256:[0-9a-f]{64})")
 _ACCOUNT = re.compile(r"0x[0-9a-fA-F]{40}")
@@ -50,9 +50,9 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     folder, the node's directory or the file of datasets. It compares these paths as written, so write them without symbolic
     links.
     """
-    from veil.datasets.listing import listing_lines
-    from veil.node.overview.datasets import site_listing
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
+    from veil.features.overview.datasets import site_listing
+    from veil.host.datasets.listing import listing_lines
 
     with _files(directory) as files:
         listings = site_listing(files, load_settings(directory), name)
@@ -79,9 +79,9 @@ def approve(
 
     A template that sets a command, variables or files needs --request, or `allow` in the dataset's rules.
     """
-    from veil.datasets.approvals import Approval
-    from veil.datasets.listing import approval_fields
-    from veil.datasets.programs import DatasetProgram
+    from veil.host.datasets.approvals import Approval
+    from veil.host.datasets.listing import approval_fields
+    from veil.host.datasets.programs import DatasetProgram
 
     if [image, request, owner].count(None) != 2:
         raise ConfigInvalid("name one of IMAGE, --request and --owner", hint="`veil dataset list` shows what waits")
@@ -108,7 +108,7 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
 
     A running node stops the containers within seconds; a stopped node does so when it starts.
     """
-    from veil.datasets.listing import approval_fields
+    from veil.host.datasets.listing import approval_fields
 
     what = what.rpartition("@")[2].lower()
     with _files(directory) as files:
@@ -142,7 +142,7 @@ def record(name: str | None, output: str, directory: Path) -> None:
     each session that you allow; for logs and ports, one a minute. It omits the contents of variables and files, but a command
     has the value of each $(NAME) in it, also a Secret's.
     """
-    from veil.datasets.record_forms import as_csv, as_text, entry_fields
+    from veil.host.datasets.record_forms import as_csv, as_text, entry_fields
 
     with _files(directory) as files:
         # An entry without a dataset, such as a damaged line, may concern any of them.
@@ -157,8 +157,8 @@ def record(name: str | None, output: str, directory: Path) -> None:
 
 @contextmanager
 def _files(directory: Path) -> Iterator["DatasetFiles"]:
-    from veil.datasets.site import DatasetFiles
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
+    from veil.host.datasets.site import DatasetFiles
 
     try:
         yield DatasetFiles(directory, load_settings(directory).datasets)
@@ -169,7 +169,7 @@ def _files(directory: Path) -> Iterator["DatasetFiles"]:
 
 
 def _program(files: "DatasetFiles", name: str, image: str | None, request: str | None) -> "DatasetProgram":
-    from veil.datasets.programs import DatasetProgram
+    from veil.host.datasets.programs import DatasetProgram
 
     if image is not None:
         if (match := _DIGEST.fullmatch(image)) is None:
@@ -181,7 +181,7 @@ def _program(files: "DatasetFiles", name: str, image: str | None, request: str |
 
 
 def _account(files: "DatasetFiles", terms: "DatasetTerms", owner: str) -> str:
-    from veil.wire.datasets import APPROVED_OWNERS_MAX
+    from veil.model.wire.datasets import APPROVED_OWNERS_MAX
 
     if not _ACCOUNT.fullmatch(owner):
         raise ConfigInvalid(f"{owner} is not an account", hint="write 0x and 40 hexadecimal digits")

@@ -5,9 +5,9 @@ import sys
 
 import click
 
-from veil.cli.groups import CommandGroup
+from veil.base.processes import subprocesses
+from veil.client.command_line.groups import CommandGroup
 from veil.errors import ConfigInvalid, Unavailable
-from veil.processes import subprocesses
 
 NO_COMPILER = "install gcc (apt install gcc libc6-dev), and run `veil evaluator install`"
 
@@ -24,7 +24,7 @@ def install() -> None:
     Run it again after each update of Veil. A node without an evaluator starts to evaluate within five minutes, and others use a
     new kernel from their next start.
     """
-    from veil.fhe.evaluation import installed
+    from veil.secrecy.fhe.evaluation import installed
 
     if not installed.missing():
         click.echo("the evaluator is already installed", err=True)
@@ -35,7 +35,7 @@ def install() -> None:
 def install_evaluator() -> None:
     """Installs what is missing, and says so on standard error. Raises ConfigInvalid, Unavailable."""
     from veil.cli.nodes import concrete_wheel
-    from veil.fhe.evaluation import installed
+    from veil.secrecy.fhe.evaluation import installed
 
     installed.check_processor()
     try:
@@ -48,7 +48,7 @@ def install_evaluator() -> None:
         raise ConfigInvalid(
             f"the evaluator cannot be installed: {error}", hint="run this as the user who installed Veil"
         ) from error
-    load_command = [sys.executable, "-c", "from veil.fhe.evaluation.engines import load_engines; load_engines()"]
+    load_command = [sys.executable, "-c", "from veil.secrecy.fhe.evaluation.engines import load_engines; load_engines()"]
     if subprocesses.run(load_command, env=os.environ, check=False).returncode:
         folder = installed.concrete_home().parent
         raise Unavailable(
@@ -58,7 +58,7 @@ def install_evaluator() -> None:
 
 
 def _compile_kernel(*, is_optional: bool) -> None:
-    from veil.fhe.kernel import build
+    from veil.secrecy.fhe.kernel import build
 
     try:
         if not (compiler := build.compiler()):

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option, parse_duration
 from veil.cli.nodes.cordon import client_of
 from veil.cli.registry.administration import optional_directory_option
+from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
 
 POLL_S = 0.2
 DEFAULT_NAMESPACE = "default"

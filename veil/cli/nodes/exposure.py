@@ -4,10 +4,10 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection
 from veil.cli.nodes.cordon import client_of
-from veil.cli.output import columns, dump
 from veil.cli.registry.administration import optional_directory_option, output_option
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.output import columns, dump
 
 
 @click.command(short_help="show what others can know of this node")

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.output import print_error, print_warning
+from veil.client.command_line.output import print_error, print_warning
 from veil.errors import Conflict, InvalidInput
 
 if TYPE_CHECKING:
-    from veil.lending.terms import Terms
-    from veil.settings.node import NodeSettings
+    from veil.base.settings.node import NodeSettings
+    from veil.host.lending.terms import Terms
 
 QUESTION = "What you lend to other organisations (a percentage, amounts, or nothing)"
 
@@ -26,8 +26,8 @@ _NOT_KNOWN_YET = {"VEIL_NODE_NAME": "new", "VEIL_CHAIN_RPC": "http://127.0.0.1",
 
 def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> "Terms":
     """Returns the terms of a node that will have the settings ``values``. Raises InvalidInput, Conflict."""
-    from veil.lending.shares import FREE, PROPOSED, check_room, read_share, share_text
-    from veil.lending.terms import Terms
+    from veil.host.lending.shares import FREE, PROPOSED, check_room, read_share, share_text
+    from veil.host.lending.terms import Terms
     from veil.node.lending.machine import check_disk, check_runtime, lendable_machine
 
     settings = _machine_settings(directory, values)
@@ -57,8 +57,8 @@ def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> 
 
 def store_terms(directory: Path, terms: "Terms") -> None:
     """Stores a new node's terms, and prints its share. Raises StorageUnavailable."""
-    from veil.lending.shares import share_text
-    from veil.lending.stored import write_terms
+    from veil.host.lending.shares import share_text
+    from veil.host.lending.stored import write_terms
 
     write_terms(directory, terms)
     click.echo(f"this node lends {share_text(terms.share)}; `veil lend` shows and changes its terms", err=True)
@@ -66,8 +66,8 @@ def store_terms(directory: Path, terms: "Terms") -> None:
 
 def warn_of_kept_terms(given: str | None, directory: Path) -> None:
     """Says that --lend changes no existing node. It is no error: the command is repeated after each interruption."""
-    from veil.lending.shares import share_text
-    from veil.lending.stored import read_terms
+    from veil.host.lending.shares import share_text
+    from veil.host.lending.stored import read_terms
 
     if given is not None:
         share = share_text(read_terms(directory).share)
@@ -76,7 +76,7 @@ def warn_of_kept_terms(given: str | None, directory: Path) -> None:
 
 def _machine_settings(directory: Path, values: Mapping[str, str]) -> "NodeSettings":
     """Reads only the settings that size the node: the others may still be missing."""
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
 
     sizing = {
         name: value for name, value in {**values, **os.environ}.items() if name.startswith(("VEIL_CAPACITY_", "VEIL_RUNTIME"))

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.groups import CommandGroup
 from veil.cli.nodes.cordon import client_of
-from veil.cli.output import columns, dump, print_warning, progress
 from veil.cli.registry.administration import directory_option
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns, dump, print_warning, progress
 from veil.errors import ConfigInvalid, NotFound, VeilError
 
 if TYPE_CHECKING:
-    from veil.runtime.images.namespace_images import NamespaceImage
-    from veil.runtime.ports import Image, Runtime
-    from veil.settings.node import NodeSettings
+    from veil.base.settings.node import NodeSettings
+    from veil.host.runtime.images.namespace_images import NamespaceImage
+    from veil.host.runtime.ports import Image, Runtime
 
 BUSYBOX = "busybox"
 
@@ -60,7 +60,7 @@ def load(connection: NodeConnection, what: str, name: str, namespace: str | None
     xz. The word busybox builds a small image from this machine's busybox, and loads it under the names in Veil's examples unless
     the node has them.
     """
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
 
     settings = load_settings(directory)
     with tempfile.TemporaryDirectory(dir=directory, prefix="image-") as scratch, progress(f"loading {what}") as show:
@@ -87,8 +87,8 @@ def list_(namespace: str | None, output: str | None, directory: Path) -> None:
 
     The size is that of a namespace's image as it is sent, and that of another image unpacked.
     """
-    from veil.runtime.images.namespace_images import NamespaceImages, namespaces_in
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
+    from veil.host.runtime.images.namespace_images import NamespaceImages, namespaces_in
 
     settings = load_settings(directory)
     images = asyncio.run(_list_of_node(settings)) if namespace is None and settings.runtime in ("containerd", "docker") else []
@@ -115,8 +115,8 @@ def remove(name: str, namespace: str | None, output: str | None, directory: Path
 
     Containers of the image go on. A replica whose node lacks it waits until you load it again.
     """
-    from veil.runtime.images.namespace_images import NamespaceImages
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
+    from veil.host.runtime.images.namespace_images import NamespaceImages
 
     settings = load_settings(directory)
     if namespace is None:
@@ -131,9 +131,9 @@ def remove(name: str, namespace: str | None, output: str | None, directory: Path
 
 async def _layout_of(what: str, name: str, scratch: Path) -> tuple[Path, str]:
     """Returns an OCI image layout and the image's name, which only busybox may lack."""
-    from veil.runtime.images.busybox import build_busybox
-    from veil.runtime.images.layout import LayoutSource
-    from veil.runtime.images.saved_archives import as_layout
+    from veil.host.runtime.images.busybox import build_busybox
+    from veil.host.runtime.images.layout import LayoutSource
+    from veil.host.runtime.images.saved_archives import as_layout
 
     if what == BUSYBOX:
         await asyncio.to_thread(build_busybox, layout := scratch / "busybox.tar")
@@ -150,9 +150,9 @@ async def _layout_of(what: str, name: str, scratch: Path) -> tuple[Path, str]:
 async def _load_for_namespace(
     directory: Path, namespace: str, layout: Path, name: str, show: Callable[[str], None]
 ) -> list[LoadedImage]:
-    from veil.runtime.images.busybox import EXAMPLES_IMAGE
-    from veil.runtime.images.layout import LayoutSource
-    from veil.runtime.images.namespace_images import NamespaceImages
+    from veil.host.runtime.images.busybox import EXAMPLES_IMAGE
+    from veil.host.runtime.images.layout import LayoutSource
+    from veil.host.runtime.images.namespace_images import NamespaceImages
 
     images, name = NamespaceImages(directory, namespace), name or EXAMPLES_IMAGE
     async with LayoutSource(layout) as source:
@@ -188,8 +188,8 @@ async def _runtime_of(settings: "NodeSettings") -> AsyncIterator["Runtime"]:
 
 
 async def _load_for_node(settings: "NodeSettings", layout: Path, name: str) -> list[LoadedImage]:
-    from veil.runtime.images.busybox import load_busybox
-    from veil.runtime.images.reference import full_name
+    from veil.host.runtime.images.busybox import load_busybox
+    from veil.host.runtime.images.reference import full_name
 
     async with _runtime_of(settings) as runtime:
         if name:
@@ -204,7 +204,7 @@ async def _list_of_node(settings: "NodeSettings") -> list[LoadedImage]:
 
 
 async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedImage]:
-    from veil.runtime.images.reference import parse_reference
+    from veil.host.runtime.images.reference import parse_reference
 
     reference, removed = parse_reference(name), []
     async with _runtime_of(settings) as runtime:

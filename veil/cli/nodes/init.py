@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.durable import replacing
 from veil.cli.nodes.first_share import ask_terms, lend_option, store_terms, warn_of_kept_terms
-from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
-from veil.durable import replacing
+from veil.client.command_line.output import print_warning
 
 if TYPE_CHECKING:
-    from veil.lending.terms import Terms
+    from veil.host.lending.terms import Terms
 
 PORT = 4001
 """A new node listens for other machines on this port. The default of VEIL_LIBP2P_LISTEN suits only a cluster on one machine."""
@@ -66,9 +66,9 @@ def init(
     used up its /24 of that network, or has a route into it. Pods reach a real machine within VEIL_POD_NETWORK only if an entry
     of VEIL_NETWORK_ALLOW lies within it too.
     """
-    from veil.lending.stored import FILE as TERMS_FILE
-    from veil.lending.stored import read_terms
-    from veil.settings.loading import ENV_FILE
+    from veil.base.settings.loading import ENV_FILE
+    from veil.host.lending.stored import FILE as TERMS_FILE
+    from veil.host.lending.stored import read_terms
 
     values = {
         **first_settings(address),
@@ -105,9 +105,9 @@ def init(
 
 def first_settings(address: str | None) -> dict[str, str]:
     """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
+    from veil.base.settings.values import USUAL_POD_NETWORK
     from veil.cli.diagnosis.route_checks import free_subnet
-    from veil.mesh.loopback import listen_host
-    from veil.settings.values import USUAL_POD_NETWORK
+    from veil.cluster.mesh.loopback import listen_host
 
     return {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
@@ -120,8 +120,8 @@ def first_settings(address: str | None) -> dict[str, str]:
 
 def _propose_reserve(directory: Path) -> None:
     """Suggests a secret reserve before the node's first start, because a tenant can see one that begins later."""
-    from veil.settings.loading import ENV_FILE, env_lines
-    from veil.settings.node import RESERVE_PROPOSED_PERCENT
+    from veil.base.settings.loading import ENV_FILE, env_lines
+    from veil.base.settings.node import RESERVE_PROPOSED_PERCENT
 
     settings = env_lines(directory / ENV_FILE).values | os.environ
     if settings.get("VEIL_RUNTIME") != "kubernetes" and not settings.get("VEIL_SECRET_RESERVE_PERCENT"):
@@ -134,8 +134,8 @@ def _propose_reserve(directory: Path) -> None:
 
 def advice_on_guests(directory: Path) -> list[str]:
     """Returns a sentence with the operator's options if this kernel keeps other organisations' workloads off the node."""
+    from veil.base.settings.loading import load_settings
     from veil.cli.diagnosis.kernels import kernel_advice
-    from veil.settings.loading import load_settings
 
     if not (advice := kernel_advice()) or _settings_problems(directory):
         return []
@@ -154,9 +154,9 @@ def _is_in_a_pod() -> bool:
 
 
 def _settings_in(registry: Path | None) -> dict[str, str]:
+    from veil.base.settings.loading import env_lines
+    from veil.base.settings.node import settings_by_variable
     from veil.errors import ConfigInvalid
-    from veil.settings.loading import env_lines
-    from veil.settings.node import settings_by_variable
 
     if registry is None:
         return {}
@@ -178,7 +178,7 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
 def _check_name(name: str | None) -> None:
     """Raises ConfigInvalid for a name that other nodes would not accept."""
     from veil.errors import ConfigInvalid
-    from veil.wire.names import NAME_MAX_CHARS, is_node_name
+    from veil.model.wire.names import NAME_MAX_CHARS, is_node_name
 
     if name and not is_node_name(name):
         hint = f"use up to {NAME_MAX_CHARS} small letters, digits and dashes, as in site-b"
@@ -187,8 +187,8 @@ def _check_name(name: str | None) -> None:
 
 def _refuse_ineffective_options(directory: Path, values: dict[str, str], registry: Path | None) -> None:
     """Raises ConfigInvalid for an option that differs from the settings file, which is never changed."""
+    from veil.base.settings.loading import ENV_FILE, read_env_file
     from veil.errors import ConfigInvalid
-    from veil.settings.loading import ENV_FILE, read_env_file
 
     if not os.path.exists(settings := directory / ENV_FILE):
         return
@@ -204,9 +204,9 @@ def _refuse_ineffective_options(directory: Path, values: dict[str, str], registr
 
 def address_settings(address: str | None) -> dict[str, str]:
     """Returns the settings for where the node listens and, with an ``address``, what it announces. Raises ConfigInvalid."""
+    from veil.cluster.mesh.addresses import parse_place
+    from veil.cluster.mesh.loopback import listen_host
     from veil.errors import ConfigInvalid
-    from veil.mesh.addresses import parse_place
-    from veil.mesh.loopback import listen_host
 
     listen = f"/ip4/{listen_host(address or '')}/tcp/{PORT}"
     if address is None:
@@ -235,10 +235,10 @@ def _make_files(directory: Path, values: dict[str, str], terms: "Terms | None") 
 
     If the operator's account cannot be opened, nothing is written.
     """
-    from veil.chain.transactions.signer import LocalSigner
+    from veil.base.identity import Identity, peer_id_text
+    from veil.base.settings.loading import ENV_FILE, read_env_file
+    from veil.cluster.chain.transactions.signer import LocalSigner
     from veil.errors import ConfigInvalid
-    from veil.identity import Identity, peer_id_text
-    from veil.settings.loading import ENV_FILE, read_env_file
 
     peer_key, operator_key, settings = (directory / name for name in ("peer.key", "operator.key", ENV_FILE))
     try:
@@ -279,8 +279,8 @@ def settings_text(values: dict[str, str]) -> str:
 
     A setting is commented out unless it has a value in ``values`` or is required.
     """
-    from veil.settings.groups import default_text
-    from veil.settings.node import settings_by_variable
+    from veil.base.settings.groups import default_text
+    from veil.base.settings.node import settings_by_variable
 
     lines = [HEAD]
     for variable, (_, setting) in settings_by_variable().items():
@@ -295,8 +295,8 @@ def settings_text(values: dict[str, str]) -> str:
 
 def _settings_problems(directory: Path) -> list[str]:
     """Returns what keeps the node from starting with these settings."""
+    from veil.base.settings.loading import load_settings
     from veil.errors import ConfigInvalid
-    from veil.settings.loading import load_settings
 
     try:
         load_settings(directory)

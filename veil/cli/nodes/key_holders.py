@@ -4,12 +4,12 @@ from pathlib import Path
 
 import click
 
+from veil.base.types import PeerId
 from veil.cli.diagnosis.node_checks import ADVICE
 from veil.cli.registry.registration import fetched_epoch
 from veil.errors import Conflict
-from veil.store.projection import Projection
-from veil.store.rows import MEMBER_STATUSES
-from veil.types import PeerId
+from veil.model.store.projection import Projection
+from veil.model.store.rows import MEMBER_STATUSES
 
 
 def refuse_holder(directory: Path, projection: Projection, peer: PeerId, *, force: bool) -> None:

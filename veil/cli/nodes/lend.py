@@ -5,12 +5,12 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.examples import examples
+from veil.base.types import Obj
 from veil.cli.nodes.cordon import client_of
-from veil.cli.output import columns, dump, print_warning
 from veil.cli.registry.administration import optional_directory_option, output_option
-from veil.types import Obj
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import columns, dump, print_warning
 
 
 # Many arguments: click passes one for each option.

@@ -22,9 +22,9 @@ from veil.cli.registry.administration import (
 from veil.cli.registry.values import PEER, SIGNATURE
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.store.projection import Projection
-    from veil.types import Address, PeerId
+    from veil.base.types import Address, PeerId
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.store.projection import Projection
 
 
 @click.command("mark-down", short_help="sign that a node is dead")
@@ -77,7 +77,7 @@ def mark_down(
 def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Address]":
     """Returns the operators that may sign that ``peer`` is dead, each with its organisation. Raises NotFound, Conflict."""
     from veil.errors import Conflict, NotFound
-    from veil.store.rows import MEMBER_STATUSES
+    from veil.model.store.rows import MEMBER_STATUSES
 
     members = {row.peer: row for row in projection.nodes() if row.status in MEMBER_STATUSES}
     if peer not in members:
@@ -88,7 +88,7 @@ def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Addre
 
 
 async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
-    from veil.chain.signed_messages import mark_down_message
+    from veil.cluster.chain.signed_messages import mark_down_message
 
     chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
     message = mark_down_message(chain_id, chain.registry, peer, incarnation)
@@ -102,9 +102,9 @@ async def _mark(
 
     The command's own account signs too, unless the command only prints a call.
     """
-    from veil.chain.signed_messages import contract_of
+    from veil.base.identity import peer_id_text
+    from veil.cluster.chain.signed_messages import contract_of
     from veil.errors import Forbidden
-    from veil.identity import peer_id_text
 
     by_signer: dict[Address, bytes] = {}
     for signature in signatures:

@@ -9,11 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import parse_duration
 from veil.cli.founding.backup import backup
 from veil.cli.founding.reset import reset
 from veil.cli.founding.restore import restore
-from veil.cli.groups import CommandGroup
 from veil.cli.missing_parts import require_node_parts
 from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
@@ -33,11 +31,13 @@ from veil.cli.registry.administration import (
 from veil.cli.registry.key import node_key
 from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
+from veil.client.command_line.connection import parse_duration
+from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.store.rows import NodeRow
-    from veil.types import Address, PeerId
+    from veil.base.types import Address, PeerId
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.store.rows import NodeRow
 
 
 log = logging.getLogger(__name__)
@@ -73,10 +73,10 @@ node.add_old_name("payee", set_payee)
 )
 def run(directory: Path, log_level: str) -> None:
     """Run the node in --dir until SIGTERM or SIGINT. Its containers keep running when it stops."""
+    from veil.base.processes import memory
+    from veil.base.settings.loading import ENV_FILE, env_lines, load_settings, unknown_variables
     from veil.node import log_lines
     from veil.node.lock import only_node
-    from veil.processes import memory
-    from veil.settings.loading import ENV_FILE, env_lines, load_settings, unknown_variables
 
     require_node_parts()
     memory.keep_little()
@@ -94,10 +94,10 @@ def run(directory: Path, log_level: str) -> None:
 
 
 async def _run(settings: object) -> None:
+    from veil.base.processes.memory import collect_rarely
+    from veil.base.settings.node import NodeSettings
     from veil.cli.ui import words
     from veil.node.node import run_node
-    from veil.processes.memory import collect_rarely
-    from veil.settings.node import NodeSettings
 
     collect_rarely()
     assert isinstance(settings, NodeSettings)
@@ -120,10 +120,10 @@ def stop_containers(directory: Path, grace_max: str) -> None:
     pod with restartPolicy: Never and no retry left has failed. Replicas without data have moved if the node was silent for 30
     seconds.
     """
+    from veil.base.settings.loading import load_settings
     from veil.node import log_lines
     from veil.node.instances import shutdown
     from veil.node.lock import only_node
-    from veil.settings.loading import load_settings
 
     settings, grace_max_s = load_settings(directory), parse_duration(grace_max)
     log_lines.begin("INFO", settings.log_format)
@@ -145,11 +145,11 @@ def register(output: str, keystore: "Path | str | None", directory: Path) -> Non
 
 
 async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
-    from veil.cli.output import print_warning
+    from veil.base.identity import Identity, peer_id_text
+    from veil.base.settings.loading import load_settings
+    from veil.client.command_line.output import print_warning
     from veil.errors import Conflict
-    from veil.identity import Identity, peer_id_text
-    from veil.settings.loading import load_settings
-    from veil.wire.nodes import prove_possession
+    from veil.model.wire.nodes import prove_possession
 
     identity = Identity.load(directory / "peer.key")
     async with registry_read(directory, keystore) as (chain, projection):
@@ -210,8 +210,8 @@ def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | Non
     Its replicas start elsewhere. A member with a stake or an open dispute becomes Leaving. The stake still belongs to its
     operator, and can be slashed during the unbonding period. For a member of the key committee, rotate the keys first.
     """
-    from veil.chain.governance.unsigned import sender_of
     from veil.cli.nodes.key_holders import refuse_holder
+    from veil.cluster.chain.governance.unsigned import sender_of
 
     async def act() -> dict[str, Any]:
         async with registry_read(directory, keystore) as (chain, projection):
@@ -269,8 +269,8 @@ def leave(timeout: str, now: bool, force: bool, output: str, keystore: "Path | s
 
 async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None, *, force: bool) -> dict[str, Any]:
     """Takes the next step of leaving. With ``limit_s`` None it does not wait for the node's replicas to move."""
-    from veil.chain.ports import NodeStatus
     from veil.cli.nodes.key_holders import refuse_holder
+    from veil.cluster.chain.ports import NodeStatus
     from veil.errors import Conflict, NotFound
 
     peer = own_peer(directory)
@@ -298,9 +298,9 @@ async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float 
 
 async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_s: float) -> None:
     """Drains the node, and returns once nothing runs on it. Raises Conflict, DeadlineExceeded."""
-    from veil.chain.governance.unsigned import sender_of
-    from veil.chain.ports import NodeStatus
     from veil.cli.nodes import before_leave
+    from veil.cluster.chain.governance.unsigned import sender_of
+    from veil.cluster.chain.ports import NodeStatus
     from veil.errors import Conflict
 
     if not await asyncio.to_thread(before_leave.is_running, directory):
@@ -333,12 +333,12 @@ def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | No
 
 
 async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
-    from veil.chain.organisations.council import council_of
-    from veil.chain.organisations.voting import by_vote
+    from veil.base.types import Digest
+    from veil.cluster.chain.organisations.council import council_of
+    from veil.cluster.chain.organisations.voting import by_vote
     from veil.errors import NotFound
-    from veil.types import Digest
-    from veil.wire.nodes import labels_digest
-    from veil.wire.offers import HOSTNAME_LABEL
+    from veil.model.wire.nodes import labels_digest
+    from veil.model.wire.offers import HOSTNAME_LABEL
 
     async with registry_read(directory, keystore) as (chain, projection):
         row = projection.node(peer)
@@ -368,7 +368,7 @@ def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Pa
     """
 
     async def act() -> dict[str, Any]:
-        from veil.mesh.blobs import BlobStore
+        from veil.cluster.mesh.blobs import BlobStore
 
         digest = BlobStore(directory / "blobs").put(reason)
         async with registry(directory, keystore) as chain:

@@ -21,9 +21,9 @@ from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, PEER
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.store.projection import Projection
-    from veil.types import Address, PeerId
+    from veil.base.types import Address, PeerId
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.store.projection import Projection
 
 
 @click.command(short_help="choose the account that gets the stake back")
@@ -92,10 +92,10 @@ def _accepting(account: "Address", directory: Path) -> str:
 
 async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     """Offers the node, accepts it or withdraws an offer, all by the same call. Returns the node as it is afterwards."""
-    from veil.chain.governance.unsigned import sender_of
+    from veil.base.identity import Identity
+    from veil.cluster.chain.governance.unsigned import sender_of
     from veil.errors import Conflict
-    from veil.identity import Identity
-    from veil.wire.nodes import prove_possession
+    from veil.model.wire.nodes import prove_possession
 
     identity = Identity.load(directory / "peer.key")
     peer = identity.peer_id
@@ -148,7 +148,7 @@ async def _checked_registration(chain: "RegistryChain", peer: "PeerId", *, to_ch
 
     Raises NotFound. With ``to_change`` it raises Forbidden if the signing account may not change the node.
     """
-    from veil.chain.governance.unsigned import sender_of
+    from veil.cluster.chain.governance.unsigned import sender_of
     from veil.errors import Forbidden, NotFound
 
     registration = await registered(chain, peer)
@@ -168,7 +168,7 @@ def _check_share_journal(projection: "Projection", peer: "PeerId", directory: Pa
     other journal would decrypt rounds a second time.
     """
     from veil.errors import Conflict
-    from veil.store.journal import id_of
+    from veil.model.store.journal import id_of
 
     row, active_epochs = projection.node(peer), {epoch.epoch for epoch in projection.epochs() if epoch.active}
     share_journals = {journal for epoch, journal in row.info.journals if epoch in active_epochs} if row and row.info else set()

@@ -5,19 +5,19 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option, selector_option
-from veil.cli.examples import examples
+from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.objects.public_views import print_public
 from veil.cli.older_nodes import as_known_to
-from veil.cli.output import dump, print_warning, without_notes
-from veil.types import metadata_of
+from veil.client.command_line.connection import NodeConnection, namespace_option, selector_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, print_warning, without_notes
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
-    from veil.manifest.validation.validate import GivenObject
+    from veil.model.manifest.validation.validate import GivenObject
 
 CONFLICT_HINT = "leave these fields out of the manifest, or take them over with --force-conflicts"
 MANAGER = "veil"
@@ -69,7 +69,7 @@ def apply(
     namespace: str,
 ) -> None:
     """Create or change objects from manifests."""
-    from veil.kube_rules.selectors import selector as matching
+    from veil.model.kube_rules.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
@@ -158,7 +158,7 @@ class _ApplyRun:
 def _printed_name(obj: "Obj", written_as: str, output: str | None) -> str:
     """Returns KIND/NAME. With `-o` that is the stored kind, because programs read `-o name`."""
     from veil.client.kinds import of_object
-    from veil.manifest.kubernetes.shared_names import printed_kind
+    from veil.model.manifest.kubernetes.shared_names import printed_kind
 
     kind = "" if output else printed_kind(written_as)
     return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
@@ -176,9 +176,9 @@ def _print_valid(manifests: "Sequence[GivenObject]", output: str | None) -> None
 def _refuse_crowded(manifests: "Sequence[GivenObject]") -> None:
     """Raises ManifestInvalid for workloads that a node would refuse as new ones, because their replicas cannot all start."""
     from veil.errors import FieldError, ManifestInvalid
-    from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
-    from veil.manifest.validation.crowding import crowdings
-    from veil.manifest.values.located import as_is, path_text
+    from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS
+    from veil.model.manifest.validation.crowding import crowdings
+    from veil.model.manifest.values.located import as_is, path_text
 
     errors = []
     for manifest in manifests:
@@ -194,8 +194,8 @@ def _grouping_key(obj: "Obj") -> tuple[str, str, str]:
 
     A pool counts as a TaskPool, though it is stored as a Workload: the Jobs after it become its tasks only once it exists.
     """
-    from veil.manifest.kubernetes.task_pools import is_pool
-    from veil.manifest.schemas import identity_of
+    from veil.model.manifest.kubernetes.task_pools import is_pool
+    from veil.model.manifest.schemas import identity_of
 
     kind, namespace, name = identity_of(obj)
     return "TaskPool" if is_pool(obj) else kind, namespace, name
@@ -216,7 +216,7 @@ def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
 def _prune(connection: NodeConnection, spared: "list[Obj]", labels: str, dry_run_note: str) -> None:
     from veil.cli.objects.prune import left_over
     from veil.client.kinds import ROLES
-    from veil.gitops.retention import why_confirmed, why_kept
+    from veil.features.gitops.retention import why_confirmed, why_kept
 
     with connection.client() as client:
         for resource, obj in list(left_over(client, spared, labels=labels, manager=MANAGER)):

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.output import print_error, progress
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.output import print_error, progress
 from veil.errors import ChainStands, DeadlineExceeded, NodeUnavailable, Refused, Unanswered, Unavailable, Untrusted, VeilError
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def independent_groups(items: Sequence[T], key: Callable[[T], tuple[str, str, st
 
     Each group waits for blocks of its own. ``key`` returns the kind, namespace and name of an item's object.
     """
-    from veil.manifest.schemas import APPLIED_TOGETHER
+    from veil.model.manifest.schemas import APPLIED_TOGETHER
 
     def turn(item: T) -> int:
         """Returns the stage of the item's kind. Of the kinds off the chain, only a binding needs another: its role."""

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.output import print_warning
+from veil.client.command_line.output import print_warning
 
 if TYPE_CHECKING:
-    from veil.manifest.compose.convert import Converted
-    from veil.manifest.compose.draft import Found
+    from veil.model.manifest.compose.convert import Converted
+    from veil.model.manifest.compose.draft import Found
 
 USUAL_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 
@@ -47,8 +47,8 @@ def convert(file: Path | None) -> None:
 def converted(path: Path) -> "list[Converted]":
     """Returns the manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
     from veil.errors import ConfigInvalid
-    from veil.manifest.compose.convert import convert as manifests_of
-    from veil.manifest.parse import MANIFEST_MAX_BYTES
+    from veil.model.manifest.compose.convert import convert as manifests_of
+    from veil.model.manifest.parse import MANIFEST_MAX_BYTES
 
     def look(relative_path: str) -> "Found":
         target = path.parent / Path(relative_path).expanduser()
@@ -70,7 +70,7 @@ def converted(path: Path) -> "list[Converted]":
 
 def _variables(path: Path, content: bytes, unset: set[str]) -> dict[str, str]:
     from veil.errors import ConfigInvalid
-    from veil.manifest.compose.variables import variables_of
+    from veil.model.manifest.compose.variables import variables_of
 
     try:
         return variables_of(content.decode(errors="replace"), os.environ, unset)
@@ -86,7 +86,7 @@ class _Folder(Mapping[str, bytes]):
     """
 
     def __init__(self, path: Path) -> None:
-        from veil.manifest.compose.volumes import FILES_MAX
+        from veil.model.manifest.compose.volumes import FILES_MAX
 
         self._path = path
         self._errors: list[OSError] = []
@@ -111,8 +111,8 @@ class _Folder(Mapping[str, bytes]):
 
 def _content(path: Path) -> bytes:
     """Reads as much as a manifest can have, and a byte more."""
-    from veil.manifest.compose.draft import Program
-    from veil.manifest.compose.volumes import CONTENT_MAX_BYTES
+    from veil.model.manifest.compose.draft import Program
+    from veil.model.manifest.compose.volumes import CONTENT_MAX_BYTES
 
     with path.open("rb") as file:
         content = file.read(CONTENT_MAX_BYTES + 1)
@@ -121,7 +121,7 @@ def _content(path: Path) -> bytes:
 
 def printed(manifests: "list[Converted]") -> str:
     """Returns the manifests as one file, each below the remarks on it."""
-    from veil.manifest.values.yaml_text import as_yaml
+    from veil.model.manifest.values.yaml_text import as_yaml
 
     documents = []
     for obj, remarks, _ in manifests:

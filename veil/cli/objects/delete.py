@@ -6,11 +6,18 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, refuse_beside_names, selector_option
-from veil.cli.examples import examples
 from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
-from veil.cli.output import print_warning, progress
+from veil.client.command_line.connection import (
+    NodeConnection,
+    names_of,
+    namespace_option,
+    parse_duration,
+    refuse_beside_names,
+    selector_option,
+)
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import print_warning, progress
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -56,7 +63,7 @@ def delete(
     """Delete objects by name, by label or by manifest."""
     from veil.client.kinds import of_object
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
-    from veil.kube_rules.selectors import selector as matching
+    from veil.model.kube_rules.selectors import selector as matching
 
     def delete_one(client: "BlockingClient", target: "Doomed") -> "tuple[Doomed, str | None]":
         """Deletes the object, and returns it with its uid if it was there."""
@@ -118,7 +125,7 @@ def _kind_of(target: "Doomed") -> str:
     resource, _, _, written_as = target
     if not written_as:
         return resource.singular
-    from veil.manifest.kubernetes.shared_names import printed_kind
+    from veil.model.manifest.kubernetes.shared_names import printed_kind
 
     return printed_kind(written_as)
 

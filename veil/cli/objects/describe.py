@@ -5,12 +5,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.output.printable import printable
+from veil.base.types import ObjectMeta, metadata_of
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, is_bare_name, names_of, namespace_option
-from veil.cli.examples import examples
-from veil.cli.output import columns, dump, style
-from veil.output.printable import printable
-from veil.types import ObjectMeta, metadata_of
+from veil.client.command_line.connection import NodeConnection, is_bare_name, names_of, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import columns, dump, style
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

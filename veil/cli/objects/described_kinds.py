@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from veil.manifest import schemas
-from veil.manifest.kubernetes.forms import FORMS
-from veil.manifest.schemas import Schema
-from veil.manifest.validation.roles import VERSION as ROLES_VERSION
+from veil.model.manifest import schemas
+from veil.model.manifest.kubernetes.forms import FORMS
+from veil.model.manifest.schemas import Schema
+from veil.model.manifest.validation.roles import VERSION as ROLES_VERSION
 
 _PURPOSES = {
     "Deployment": "Keeps a number of equal Pods running, and replaces them in a rollout.",

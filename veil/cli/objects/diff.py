@@ -6,19 +6,19 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
+from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
-from veil.cli.output import dump, print_error
 from veil.cli.usage_errors import to_veil_error
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.output import dump, print_error
 from veil.errors import VeilError
-from veil.types import metadata_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
-    from veil.manifest.validation.validate import GivenObject
+    from veil.model.manifest.validation.validate import GivenObject
 
 DIFFERENT = 1
 FAILED = 2
@@ -78,14 +78,14 @@ def diff(
     Secrets are masked, and so are the variables and files of a confidential workload. A masked value that would change is marked
     on both sides.
     """
-    from veil.cli.command_client import policy_spec
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
     from veil.cli.objects.differences import difference
+    from veil.client.command_line.command_client import policy_spec
     from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
-    from veil.manifest.git_sources import masked
-    from veil.manifest.validation.validate import default
-    from veil.manifest.values.confidential import with_confidential
+    from veil.model.manifest.git_sources import masked
+    from veil.model.manifest.validation.validate import default
+    from veil.model.manifest.values.confidential import with_confidential
 
     manifests = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), connection, namespace)
     manifests = to_apply(manifests, connection, namespace)
@@ -140,7 +140,7 @@ def show(lines: list[str]) -> None:
 def _require_whole(live: "Obj | None") -> None:
     """Raises Forbidden if the node can read only a part of the object."""
     from veil.errors import Forbidden
-    from veil.manifest.withheld import withheld_from
+    from veil.model.manifest.withheld import withheld_from
 
     if withheld := withheld_from(live):
         assert live is not None

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from difflib import unified_diff
 from typing import Any
 
-from veil.manifest.schemas import ROLE_KINDS
-from veil.manifest.validation.explain import MASK
-from veil.manifest.values.yaml_text import as_yaml
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.schemas import ROLE_KINDS
+from veil.model.manifest.validation.explain import MASK
+from veil.model.manifest.values.yaml_text import as_yaml
 
 CONTEXT_LINES = 3
 

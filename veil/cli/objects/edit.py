@@ -3,8 +3,8 @@
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option
-from veil.cli.output import dump, without_notes
+from veil.client.command_line.connection import NodeConnection, names_of, namespace_option
+from veil.client.command_line.output import dump, without_notes
 
 ABOUT = "# Save and leave the editor to apply this. An empty file, or one without a change, changes nothing.\n"
 
@@ -16,7 +16,7 @@ ABOUT = "# Save and leave the editor to apply this. An empty file, or one withou
 def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
     """Change an object in the editor that VISUAL or EDITOR names. If the node refuses the change, the editor shows why."""
     from veil.errors import ConfigInvalid, Conflict, InvalidInput, ManifestInvalid
-    from veil.manifest.parse import load
+    from veil.model.manifest.parse import load
 
     (resource, name), *more = names_of(words)
     if more or not name:

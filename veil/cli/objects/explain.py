@@ -9,7 +9,7 @@ from veil.errors import ConfigInvalid, did_you_mean
 
 if TYPE_CHECKING:
     from veil.cli.objects.described_kinds import DescribedForm
-    from veil.manifest.schemas import Schema
+    from veil.model.manifest.schemas import Schema
 
 WIDTH = 100
 
@@ -23,7 +23,7 @@ def explain(path: str, recursive: bool) -> None:
     A kind of Kubernetes is shown in Kubernetes' form, unless only Veil's own form has the field.
     """
     from veil.cli.objects.described_kinds import fields_of, forms_of, kinds, type_name, value_sentences
-    from veil.manifest.fates.describing import unhonoured_below
+    from veil.model.manifest.fates.describing import unhonoured_below
 
     word, *fields = path.split(".")
     kind = _kind_called(word)
@@ -46,7 +46,7 @@ def explain(path: str, recursive: bool) -> None:
 def _kind_called(word: str) -> str:
     """Returns the kind that ``word`` names. Raises ConfigInvalid."""
     from veil.client.kinds import find
-    from veil.manifest.schemas import FILE_KINDS, ROLE_KINDS
+    from veil.model.manifest.schemas import FILE_KINDS, ROLE_KINDS
 
     others = (kind for kind in (*FILE_KINDS, *ROLE_KINDS) if word.lower() in (kind.lower(), f"{kind.lower()}s"))
     return next(others, None) or find(word).kind
@@ -66,7 +66,7 @@ def _in_first_form(forms: Sequence["DescribedForm"], word: str, fields: Sequence
 def _field_in(form: "DescribedForm", word: str, fields: Sequence[str]) -> tuple["Schema", str]:
     """Returns a field's schema, and its fate if Veil does not honour it. Raises ConfigInvalid."""
     from veil.cli.objects.described_kinds import fields_of
-    from veil.manifest.fates.describing import unhonoured_below
+    from veil.model.manifest.fates.describing import unhonoured_below
 
     part, fate = form.schema, ""
     for index, field in enumerate(fields):

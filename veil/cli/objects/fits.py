@@ -5,11 +5,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
-from veil.cli.examples import examples
+from veil.base.output.printable import printable
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
-from veil.cli.output import dump, progress
-from veil.output.printable import printable
+from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration, selector_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, progress
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -58,7 +58,7 @@ def fits(
     """
     from veil.client.fits import ASKED_KINDS, NO_WORKLOAD, NO_WORKLOAD_HINT, failed, review
     from veil.errors import ConfigInvalid, VeilError
-    from veil.kube_rules.selectors import selector as matching
+    from veil.model.kube_rules.selectors import selector as matching
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")

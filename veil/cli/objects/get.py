@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, refuse_beside_names, selector_option
-from veil.cli.examples import examples
-from veil.cli.output import columns, dump, print_warning, table_rows, without_notes
-from veil.kube_rules import jsonpath
+from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, refuse_beside_names, selector_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import columns, dump, print_warning, table_rows, without_notes
+from veil.model.kube_rules import jsonpath
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -187,7 +187,7 @@ def _tables(
         click.echo("\n" * bool(table_count) + "\n".join(lines[1:] if no_headers else lines))
         table_count += 1
     if not table_count:
-        from veil.cli.missing import missing_namespace
+        from veil.client.command_line.missing import missing_namespace
 
         where = query.namespace
         place = f" in namespace {where}" if where and any(resource.namespaced for resource in tables) else ""

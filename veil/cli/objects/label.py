@@ -3,8 +3,8 @@
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.metadata_edits import mark
+from veil.client.command_line.connection import NodeConnection, namespace_option
 
 
 @click.command()

@@ -6,7 +6,7 @@ from typing import IO
 from urllib.error import HTTPError
 
 from veil.errors import ConfigInvalid
-from veil.manifest.parse import GIVEN_FILE
+from veil.model.manifest.parse import GIVEN_FILE
 
 SCHEMES = ("http://", "https://")
 TIMEOUT_S = 20.0

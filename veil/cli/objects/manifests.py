@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.output import print_warning
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.output import print_warning
 from veil.errors import AlreadyExists, ConfigInvalid, FieldError, Forbidden, ManifestInvalid, NotFound
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
-    from veil.manifest.validation.validate import GivenObject
+    from veil.model.manifest.validation.validate import GivenObject
 
 FILES_MAX = 1000
 STDIN = "-"
@@ -25,10 +25,10 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
-    from veil.manifest.dialects import read_otherwise
-    from veil.manifest.parse import GIVEN_FILE
-    from veil.manifest.schemas import APPLIED_KINDS
-    from veil.manifest.validation.validate import read_given
+    from veil.model.manifest.dialects import read_otherwise
+    from veil.model.manifest.parse import GIVEN_FILE
+    from veil.model.manifest.schemas import APPLIED_KINDS
+    from veil.model.manifest.validation.validate import read_given
 
     objects: list[GivenObject] = []
     errors: list[FieldError] = []
@@ -51,7 +51,7 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
 
     Raises ConfigInvalid when the first two differ.
     """
-    from veil.manifest.schemas import is_namespaced
+    from veil.model.manifest.schemas import is_namespaced
 
     if not is_namespaced(obj["kind"]):
         return obj
@@ -69,7 +69,7 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
 
     Roles that the node at ``connection`` stores are kept: the stored one may still count for a person.
     """
-    from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
+    from veil.model.manifest.validation.roles import NO_TOKENS, is_for_accounts
 
     effective, all_objects = [], [manifest.obj for manifest in objects]
     for manifest in objects:
@@ -108,8 +108,8 @@ def _why_no_budget(obj: "Obj", connection: NodeConnection, namespace: str) -> st
 
 def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
     """Returns the objects that the marks of Helm, Argo CD and Flux let through, and warns. Raises ManifestInvalid."""
-    from veil.manifest.fates.marks import Effect, mark_with
-    from veil.manifest.fates.verdicts import rulings
+    from veil.model.manifest.fates.marks import Effect, mark_with
+    from veil.model.manifest.fates.verdicts import rulings
 
     all_rulings = rulings(objects)
     if refusals := [refusal for ruling in all_rulings for refusal in ruling.refusals]:
@@ -155,8 +155,8 @@ def at_its_line(given: "GivenObject") -> Iterator[None]:
 
 def _texts(paths: Sequence[str], recursive: bool) -> Iterator[tuple[str, bytes]]:
     """Yields the name and content of each file, so that only one is in memory."""
-    from veil.manifest.bundled import look_up
-    from veil.manifest.parse import SUFFIXES
+    from veil.model.manifest.bundled import look_up
+    from veil.model.manifest.parse import SUFFIXES
 
     sources: list[str | Path] = []
     for path in paths:
@@ -180,7 +180,7 @@ def _texts(paths: Sequence[str], recursive: bool) -> Iterator[tuple[str, bytes]]
 
 
 def _files(path: Path, recursive: bool) -> list[Path]:
-    from veil.manifest.parse import SUFFIXES
+    from veil.model.manifest.parse import SUFFIXES
 
     if not path.is_dir():
         return [path]
@@ -190,7 +190,7 @@ def _files(path: Path, recursive: bool) -> list[Path]:
 
 def _within_limit(stream: BinaryIO) -> bytes:
     """Reads what a file may hold, and one byte more for the parser to refuse. A pipe has no size to ask for."""
-    from veil.manifest.parse import GIVEN_FILE
+    from veil.model.manifest.parse import GIVEN_FILE
 
     return stream.read(GIVEN_FILE.size_bytes + 1)
 
@@ -236,7 +236,7 @@ def given_objects(
     if files or recursive:
         raise click.UsageError("-k builds one directory: it takes neither -f nor -R.")
     from veil.errors import ConfigInvalid, NotFound
-    from veil.gitops.fetch.working_tree import build_folder
+    from veil.features.gitops.fetch.working_tree import build_folder
 
     folder = Path(kustomize)
     if not folder.is_dir():
@@ -256,7 +256,7 @@ def given_objects(
 
 
 def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict[str, Obj]":
-    from veil.gitops.cluster import CONTENT_KINDS, resource_of, stored_specs
+    from veil.features.gitops.cluster import CONTENT_KINDS, resource_of, stored_specs
 
     if connection is None:
         return {}
@@ -267,8 +267,8 @@ def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict
 def _with_stored_draws(objects: "list[GivenObject]", connection: NodeConnection, namespace: str) -> "list[GivenObject]":
     """Returns the objects with the random passwords that are in use."""
     from veil.client.kinds import of_object
-    from veil.gitops.build.random_values import with_stored_draws
-    from veil.manifest.schemas import identity_of
+    from veil.features.gitops.build.random_values import with_stored_draws
+    from veil.model.manifest.schemas import identity_of
 
     with_random, live = {identity_of(manifest.obj): manifest for manifest in objects if manifest.random}, {}
     with connection.client() as client:

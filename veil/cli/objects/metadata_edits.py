@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection, names_of
+from veil.client.command_line.connection import NodeConnection, names_of
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import DISRUPTION_BUDGETS, ROLES, Obj, Resource, of_object
 from veil.errors import Forbidden, NotFound
-from veil.manifest.schemas import ANCHORED_KINDS, API_VERSION, identity_of
+from veil.model.manifest.schemas import ANCHORED_KINDS, API_VERSION, identity_of
 
 _WRITTEN = (of_object({"apiVersion": API_VERSION, "kind": kind}) for kind in reversed(ANCHORED_KINDS))
 SEARCHED = tuple(resource for resource in _WRITTEN if resource.namespaced)

@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection
 from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, in_namespace
-from veil.cli.output import dump
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.output import dump
 from veil.errors import Refused
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
-    from veil.manifest.validation.validate import GivenObject
+    from veil.model.manifest.validation.validate import GivenObject
 
 _HEADINGS = {"chain": "on the chain, for ever", "members": "for all members"}
 

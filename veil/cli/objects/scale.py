@@ -3,8 +3,8 @@
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option
-from veil.cli.examples import examples
+from veil.client.command_line.connection import NodeConnection, names_of, namespace_option
+from veil.client.command_line.examples import examples
 
 
 @click.command(

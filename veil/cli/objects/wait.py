@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
-from veil.cli.examples import examples
-from veil.cli.output import progress
-from veil.kube_rules.jsonpath import rendered
-from veil.manifest.values.conditions import StatusCondition, conditions_of
+from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, parse_duration
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import progress
+from veil.model.kube_rules.jsonpath import rendered
+from veil.model.manifest.values.conditions import StatusCondition, conditions_of
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -111,7 +111,7 @@ def _await_condition(
     client: "BlockingClient", resource: "Resource", where: str, name: str, wanted: tuple[str, str], left_s: float
 ) -> None:
     from veil.errors import DeadlineExceeded
-    from veil.rollout.status import WITHHELD
+    from veil.model.rollout.status import WITHHELD
 
     last: dict[str, Any] = client.get(resource, name, where)
     try:

@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from veil.base.types import rfc3339
 from veil.cli.registry.values import ADDRESS
-from veil.types import rfc3339
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.chain.endpoints.failover import Endpoints
-    from veil.chain.governance.timelock import Operation
-    from veil.chain.organisations.council import CallVotes
-    from veil.chain.transactions.signer import Signer
-    from veil.settings.node import NodeSettings
-    from veil.store.projection import Projection
-    from veil.store.rows import OrganisationRow
-    from veil.types import Address
+    from veil.base.settings.node import NodeSettings
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
+    from veil.cluster.chain.endpoints.failover import Endpoints
+    from veil.cluster.chain.governance.timelock import Operation
+    from veil.cluster.chain.organisations.council import CallVotes
+    from veil.cluster.chain.transactions.signer import Signer
+    from veil.model.store.projection import Projection
+    from veil.model.store.rows import OrganisationRow
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -120,7 +120,7 @@ allow_unused_option = click.option(
 
 async def check_used(endpoints: "Endpoints", *accounts: "Address") -> None:
     """Checks accounts that get a role, a vote or ether, unless the command has ``--allow-unused``. Raises ConfigInvalid."""
-    from veil.chain.governance import unused
+    from veil.cluster.chain.governance import unused
 
     if not click.get_current_context().meta[ALLOW_UNUSED]:
         await unused.refuse_unused(endpoints, accounts)
@@ -167,7 +167,7 @@ def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, defa
 
     Raises ConfigInvalid, Forbidden.
     """
-    from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
+    from veil.cluster.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
     from veil.errors import ConfigInvalid
 
     if not keystore and (signer := signer_of_environment()) is not None:
@@ -189,17 +189,17 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
     With ``--print-call`` the first write is printed instead of sent, and ends the command. Reading needs no key.
     """
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
 
     settings = load_settings(directory)
     if prints_call() or not (keystore or _has_key(settings)):
         async with _unsigned(settings) as unsigned, _voting(unsigned):
             yield unsigned
         return
-    from veil.chain.client import RegistryChain
+    from veil.base.types import Address
     from veil.cli.chain.standstill import standstill_at
+    from veil.cluster.chain.client import RegistryChain
     from veil.errors import ConfigInvalid
-    from veil.types import Address
 
     configured = keystore or settings.operator_keystore
     signer = signer_of(configured, settings.passphrase_file, default=settings.directory / "operator.key")
@@ -223,8 +223,8 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 @asynccontextmanager
 async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
     """Turns calls that need the council into votes. A vote that lacks a majority is printed, and ends the command."""
-    from veil.chain.organisations.records import read_organisations
-    from veil.chain.organisations.voting import VotesMissing, vote_instead
+    from veil.cluster.chain.organisations.records import read_organisations
+    from veil.cluster.chain.organisations.voting import VotesMissing, vote_instead
 
     chain.on_forbidden = partial(vote_instead, chain)
     try:
@@ -241,8 +241,8 @@ async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
 
 def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]") -> dict[str, Any]:
     """Returns a call that waits for votes, with organisations by their names."""
-    from veil.chain.governance.call_text import described
-    from veil.chain.organisations.council import call_id
+    from veil.cluster.chain.governance.call_text import described
+    from veil.cluster.chain.organisations.council import call_id
 
     call = described(tally.call.data)
     for row in organisations:
@@ -252,16 +252,16 @@ def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]")
 
 
 def _has_key(settings: "NodeSettings") -> bool:
-    from veil.chain.transactions.keystore import RAW_KEY
+    from veil.cluster.chain.transactions.keystore import RAW_KEY
 
     return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or (settings.directory / "operator.key").exists()
 
 
 @asynccontextmanager
 async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
-    from veil.chain.governance.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
+    from veil.base.types import Address
+    from veil.cluster.chain.governance.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
     from veil.errors import ConfigInvalid
-    from veil.types import Address
 
     account = click.get_current_context().meta.get(CALL_FROM)
     chain = UnsignedRegistry(settings.rpc_urls, Address(settings.contract), account, deploy_block=settings.contract_block)
@@ -291,8 +291,8 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
 @asynccontextmanager
 async def registry_read(directory: Path, keystore: Path | str | None) -> "AsyncIterator[tuple[RegistryChain, Projection]]":
     """Opens the registry as :func:`registry` does, and reads all its events into a projection."""
-    from veil.chain.events.history import read_registry
-    from veil.cli.output import progress
+    from veil.client.command_line.output import progress
+    from veil.cluster.chain.events.history import read_registry
 
     async with registry(directory, keystore) as chain:
         with progress("reading the registry from its first block"):

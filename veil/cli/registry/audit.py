@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.output import columns, dump
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.output import columns, dump
 from veil.errors import NodeUnavailable, Untrusted
 
 if TYPE_CHECKING:

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
-from veil.cli.connection import parse_duration
 from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import PATH, directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
 from veil.cli.registry.sealed_marks import check_committee_has_circuits, check_members_support_sealed_marks
+from veil.client.command_line.connection import parse_duration
 from veil.errors import ConfigInvalid
+from veil.secrecy.ceremony.joint.limits import DEALERS_MAX, DEALERS_MIN, RUNS_DEFAULT, RUNS_MAX, RUNS_MIN
 
 if TYPE_CHECKING:
-    from veil.ceremony.dealing import Dealt
-    from veil.ceremony.keyplan import KeyPlan
+    from veil.secrecy.ceremony.dealing import Dealt
+    from veil.secrecy.ceremony.keyplan import KeyPlan
 
 ONE_DEALER = (
     "this machine is the only dealer: it has the whole secret key during the ceremony, and all members have to trust it to "
@@ -31,7 +31,7 @@ NO_SPARE_MEMBER = (
 )
 
 TIMEOUT = "30m"
-"""The default of --timeout (:data:`veil.ceremony.joint.ports.PATIENCE_S`)."""
+"""The default of --timeout (:data:`veil.secrecy.ceremony.joint.ports.PATIENCE_S`)."""
 
 TIMEOUT_MAX_S = 86_400
 """The longest --timeout. It is well below the silence after which the node deletes a ceremony's messages."""
@@ -178,7 +178,7 @@ def _check_joint(plan: "KeyPlan", dealers: int, timeout: str) -> float:
 
 def _check_evaluator() -> None:
     """Raises FheUnavailable, with the remedy, where a joint ceremony's modules could not be imported."""
-    from veil.fhe.evaluation import installed
+    from veil.secrecy.fhe.evaluation import installed
 
     installed.check()
 
@@ -195,8 +195,8 @@ def _give_up(directory: Path, output: str) -> None:
 
 
 def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None, mode: str | None) -> "KeyPlan":
-    from veil.ceremony.keyplan import KeyPlan, read_plan
-    from veil.manifest.bundled import look_up_plan
+    from veil.model.manifest.bundled import look_up_plan
+    from veil.secrecy.ceremony.keyplan import KeyPlan, read_plan
 
     overrides = {name: value for name, value in (("threshold", threshold), ("parameters", parameters), ("mode", mode)) if value}
     if plan_file is not None:
@@ -212,11 +212,11 @@ def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None,
 async def _ceremony(
     plan: "KeyPlan", committee_file: Path, number: int | None, out: Path | None, directory: Path
 ) -> "tuple[Dealt, Path]":
-    from veil.ceremony.committee import read_committee
-    from veil.ceremony.dealing import hold, next_number
-    from veil.ceremony.epoch_files import check_empty
-    from veil.dev.steps import Steps
-    from veil.wire.policy import least_version_in
+    from veil.cli.dev_cluster.steps import Steps
+    from veil.model.wire.policy import least_version_in
+    from veil.secrecy.ceremony.committee import read_committee
+    from veil.secrecy.ceremony.dealing import hold, next_number
+    from veil.secrecy.ceremony.epoch_files import check_empty
 
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
@@ -235,9 +235,9 @@ async def _ceremony(
 
 
 def _show_dealt(dealt: "Dealt", out_directory: Path, output: str) -> None:
-    from veil.ceremony.committee import how_to_get_keys, lacking_keys
-    from veil.identity import peer_id_text
-    from veil.types import Epoch
+    from veil.base.identity import peer_id_text
+    from veil.base.types import Epoch
+    from veil.secrecy.ceremony.committee import how_to_get_keys, lacking_keys
 
     if dealt.without_key:
         number = Epoch(dealt.epoch.epoch)

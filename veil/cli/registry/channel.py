@@ -11,9 +11,9 @@ import click
 from veil.cli.registry.administration import directory_option, keystore_option, output_option, print_fields, registry
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.types import Address
-    from veil.wire.policy import ClusterPolicy
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.wire.policy import ClusterPolicy
 
 
 @click.command("channel", short_help="deploy a state channel")
@@ -54,12 +54,12 @@ async def standby_contract(chain: "RegistryChain", policy: "ClusterPolicy") -> "
     from eth_abi.abi import decode
     from eth_abi.exceptions import DecodingError
 
-    from veil.chain.contract import calldata
-    from veil.chain.organisations.council import council_of
-    from veil.channel.contract import check_channel
+    from veil.base.types import Address
+    from veil.cluster.chain.contract import calldata
+    from veil.cluster.chain.organisations.council import council_of
+    from veil.cluster.channel.contract import check_channel
     from veil.errors import ConfigInvalid, Untrusted
-    from veil.types import Address
-    from veil.wire.policy import read_policy
+    from veil.model.wire.policy import read_policy
 
     council, addresses = await council_of(chain), [policy.channel_address]
     for tally in await council.tallies() if council is not None else ():
@@ -74,8 +74,8 @@ async def standby_contract(chain: "RegistryChain", policy: "ClusterPolicy") -> "
 
 
 async def _deploy_beside(chain: "RegistryChain") -> "Address":
-    from veil.chain.governance.deploy import deploy_contract
-    from veil.channel.contract import channel_creation
+    from veil.cluster.chain.governance.deploy import deploy_contract
+    from veil.cluster.channel.contract import channel_creation
     from veil.errors import ChainUnavailable, ConfigInvalid, Refused
 
     try:

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from veil.base.identity import parse_peer_id, peer_id_text
+from veil.base.types import PeerId
 from veil.errors import ConfigInvalid, VeilError
-from veil.identity import parse_peer_id, peer_id_text
-from veil.store.rows import NodeRow
-from veil.types import PeerId
+from veil.model.store.rows import NodeRow
 
 
 def chosen_dealers(words: Sequence[str], members: Mapping[PeerId, NodeRow], own: PeerId) -> dict[PeerId, NodeRow]:

@@ -7,15 +7,15 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from veil.base.types import PeerId
 from veil.cli.registry import sealed_marks
 from veil.cli.registry.least_version import nodes_known_to
-from veil.types import PeerId
-from veil.wire import compatibility
+from veil.model.wire import compatibility
 
 if TYPE_CHECKING:
-    from veil.store.projection import Projection
-    from veil.store.rows import NodeRow
-    from veil.wire.nodes import KeyEpoch
+    from veil.model.store.projection import Projection
+    from veil.model.store.rows import NodeRow
+    from veil.model.wire.nodes import KeyEpoch
 
 
 def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
@@ -32,7 +32,7 @@ def too_old_for_twins(directory: Path, projection: "Projection") -> list[str]:
     The list is empty once the least version has twins. Otherwise a cheat could report an old version to force a ceremony with
     runs, in which cheating has a chance.
     """
-    from veil.wire.policy import least_version_in
+    from veil.model.wire.policy import least_version_in
 
     if compatibility.TWIN_EPOCHS.is_in(least_version_in(projection.policy())):
         return []
@@ -44,7 +44,7 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
 
     The hint ends with ``otherwise``. It never offers the weaker keys that older nodes could use.
     """
-    from veil.wire.dealers import TwinKeyEpoch, check_dealers, dealers_of
+    from veil.model.wire.dealers import TwinKeyEpoch, check_dealers, dealers_of
 
     check_dealers(projection.cluster, epoch)
     if isinstance(epoch, TwinKeyEpoch):
@@ -60,9 +60,9 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
 
 def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) -> None:
     """Raises Untrusted unless the dealers that ``epoch`` names are ``members`` of different organisations."""
+    from veil.base.identity import peer_id_text
     from veil.errors import Untrusted
-    from veil.identity import peer_id_text
-    from veil.wire.dealers import dealers_of
+    from veil.model.wire.dealers import dealers_of
 
     dealers, hint = dealers_of(epoch), "hold a ceremony whose dealers are members of different organisations"
     if strangers := [peer_id_text(dealer) for dealer in dealers if dealer not in members]:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.groups import CommandGroup
+from veil.base.types import rfc3339
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -22,12 +22,12 @@ from veil.cli.registry.administration import (
     registry_read,
 )
 from veil.cli.registry.values import CONTENT, DIGEST, ETHER, PEER, ether
-from veil.types import rfc3339
+from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.store.projection import Projection
-    from veil.types import Digest, PeerId, Shard
+    from veil.base.types import Digest, PeerId, Shard
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.store.projection import Projection
 
 LEAF = re.compile(r"([0-9]{1,2})-([0-9]{1,18})-([0-9]{1,4})")
 APPEND = re.compile(r"([0-9]{1,2})-([0-9]{1,18})")
@@ -88,7 +88,7 @@ async def _open(
     keystore: "Path | str | None",
     directory: Path,
 ) -> dict[str, Any]:
-    from veil.mesh.blobs import BlobStore
+    from veil.cluster.mesh.blobs import BlobStore
 
     blobs = BlobStore(directory / "blobs")
     async with registry_read(directory, keystore) as (chain, projection):
@@ -107,9 +107,9 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
 
     Raises NotFound, and ConfigInvalid where ``accused`` is no node of the append's sender.
     """
+    from veil.base.identity import peer_id_text
+    from veil.base.types import Shard
     from veil.errors import ConfigInvalid, NotFound
-    from veil.identity import peer_id_text
-    from veil.types import Shard
 
     shard, sequence = map(int, placement.split("-"))
     row = projection.log_at(shard, sequence)
@@ -127,11 +127,11 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
 
 def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
     """Returns the shard, the sequence, the leaf and its proof. Raises NotFound."""
+    from veil.base.types import Digest, Shard
     from veil.errors import NotFound
-    from veil.types import Digest, Shard
-    from veil.wire.codec import decode
-    from veil.wire.merkle import proof_of
-    from veil.wire.placement.rounds import LeafBatch
+    from veil.model.wire.codec import decode
+    from veil.model.wire.merkle import proof_of
+    from veil.model.wire.placement.rounds import LeafBatch
 
     match = LEAF.fullmatch(placement)
     assert match is not None
@@ -157,8 +157,8 @@ def list_(every: bool, output: str, directory: Path) -> None:
     """Show the open disputes, oldest first."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain.governance.disputes import read_disputes
-        from veil.chain.records import DisputeStatus
+        from veil.cluster.chain.governance.disputes import read_disputes
+        from veil.cluster.chain.records import DisputeStatus
 
         async with registry(directory, None) as chain:
             disputes = await read_disputes(chain)
@@ -205,7 +205,7 @@ def add_evidence(which: "Digest", file: bytes, output: str, keystore: "Path | st
     """
 
     async def act() -> dict[str, Any]:
-        from veil.mesh.blobs import BlobStore
+        from veil.cluster.mesh.blobs import BlobStore
 
         async with registry(directory, keystore) as chain:
             await chain.add_evidence(which, BlobStore(directory / "blobs").put(file))
@@ -239,7 +239,7 @@ def resolve(
         raise ConfigInvalid("who is right?", hint="--uphold (with --slash AMOUNT, to take from the stake) or --reject")
 
     async def act() -> dict[str, Any]:
-        from veil.mesh.blobs import BlobStore
+        from veil.cluster.mesh.blobs import BlobStore
 
         digest = BlobStore(directory / "blobs").put(reason)
         async with registry(directory, keystore) as chain:
@@ -267,9 +267,9 @@ def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory
 
 async def _fields(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
     """Returns what the registry has of a dispute. Raises NotFound."""
-    from veil.chain.records import DisputeStatus
+    from veil.base.identity import peer_id_text
+    from veil.cluster.chain.records import DisputeStatus
     from veil.errors import NotFound
-    from veil.identity import peer_id_text
 
     record = await chain.get_dispute(dispute_id)
     if record.status is DisputeStatus.NONE:
@@ -286,7 +286,7 @@ async def _fields(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any
 
 
 async def _with_evidence(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
-    from veil.chain.governance.disputes import read_evidence
+    from veil.cluster.chain.governance.disputes import read_evidence
 
     fields = await _fields(chain, dispute_id)
     return fields | {

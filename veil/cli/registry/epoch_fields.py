@@ -7,13 +7,13 @@ import click
 from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
 
 if TYPE_CHECKING:
-    from veil.wire.nodes import KeyEpoch
+    from veil.model.wire.nodes import KeyEpoch
 
 
 def epoch_fields(epoch: "KeyEpoch") -> dict[str, Any]:
-    from veil.identity import peer_id_text
-    from veil.types import PeerId
-    from veil.wire.dealers import origin_fields
+    from veil.base.identity import peer_id_text
+    from veil.base.types import PeerId
+    from veil.model.wire.dealers import origin_fields
 
     return {
         "epoch": epoch.epoch,

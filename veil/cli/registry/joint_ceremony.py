@@ -9,32 +9,32 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from veil.ceremony.committee import read_committee
-from veil.ceremony.dealing import Dealt, next_number
-from veil.ceremony.joint.holding import JointRequest, give_up, hold_jointly, runs_of, unfinished_epoch
-from veil.ceremony.joint.ports import PATIENCE_S, DealerSite
-from veil.ceremony.keyplan import KeyPlan
-from veil.ceremony.post.client import NodePost
-from veil.ceremony.post.leftovers import STATE
-from veil.chain.client import RegistryChain
-from veil.chain.governance.unsigned import sender_of
-from veil.chain.later_blocks import LaterBlocks
-from veil.chain.ports import Finality
+from veil.base.identity import Identity, peer_id_text
+from veil.base.processes import child
+from veil.base.settings.loading import load_settings
+from veil.base.types import Epoch, PeerId
 from veil.cli.consent import consent_as_dealer
+from veil.cli.dev_cluster.steps import Steps
 from veil.cli.registry.administration import registry_read
 from veil.cli.registry.dealer_names import chosen_dealers
 from veil.cli.registry.dealers import check_all_read_joint, too_old_for_twins
 from veil.cli.registry.sealed_marks import check_committee_has_circuits
-from veil.dev.steps import Steps
-from veil.identity import Identity, peer_id_text
-from veil.members_chain.status import ask_for_block
-from veil.processes import child
-from veil.settings.loading import load_settings
-from veil.store.projection import Projection
-from veil.store.rows import NodeRow
-from veil.types import Epoch, PeerId
-from veil.wire.dealers import TWIN_RUNS
-from veil.wire.policy import least_version_in, read_policy
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.governance.unsigned import sender_of
+from veil.cluster.chain.later_blocks import LaterBlocks
+from veil.cluster.chain.ports import Finality
+from veil.cluster.members_chain.status import ask_for_block
+from veil.model.store.projection import Projection
+from veil.model.store.rows import NodeRow
+from veil.model.wire.dealers import TWIN_RUNS
+from veil.model.wire.policy import least_version_in, read_policy
+from veil.secrecy.ceremony.committee import read_committee
+from veil.secrecy.ceremony.dealing import Dealt, next_number
+from veil.secrecy.ceremony.joint.holding import JointRequest, give_up, hold_jointly, runs_of, unfinished_epoch
+from veil.secrecy.ceremony.joint.ports import PATIENCE_S, DealerSite
+from veil.secrecy.ceremony.keyplan import KeyPlan
+from veil.secrecy.ceremony.post.client import NodePost
+from veil.secrecy.ceremony.post.leftovers import STATE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

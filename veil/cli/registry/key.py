@@ -8,10 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.base.durable import ORDINARY_MODE, replacing
 from veil.cli.consent import accept, check_accepted, consent, to_decrypt
-from veil.cli.groups import CommandGroup
-from veil.cli.output import columns
 from veil.cli.registry.administration import (
     PATH,
     directory_option,
@@ -27,12 +25,14 @@ from veil.cli.registry.dealers import check_independent, check_usable, doubted_t
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
 from veil.cli.registry.registration import fetched_epoch
 from veil.cli.registry.sealed_marks import OR_FORCE
-from veil.durable import ORDINARY_MODE, replacing
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns
 
 if TYPE_CHECKING:
-    from veil.ceremony.epoch_admin import EpochState
-    from veil.store.projection import Projection
-    from veil.wire.nodes import KeyEpoch
+    from veil.model.store.projection import Projection
+    from veil.model.wire.nodes import KeyEpoch
+    from veil.secrecy.ceremony.epoch_admin import EpochState
 
 
 @click.group(cls=CommandGroup)
@@ -44,8 +44,8 @@ def key() -> None:
 @click.argument("file", type=PATH)
 def node_key(file: Path) -> None:
     """Create a node's key in FILE, and print its peer ID. The command never replaces a file."""
+    from veil.base.identity import Identity, peer_id_text
     from veil.errors import AlreadyExists
-    from veil.identity import Identity, peer_id_text
 
     identity = Identity.generate()
     try:
@@ -133,14 +133,14 @@ def classes(parameters: str | None, epoch: int | None, no_one_time_key: bool, di
 
 
 async def _classes(parameters: str | None, number: int | None, directory: Path, *, with_key: bool) -> None:
-    from veil.ceremony.committee import entry, sign_report
-    from veil.ceremony.dealing import next_number
-    from veil.ceremony.keyplan import DEFAULT_PARAMETERS
-    from veil.ceremony.sealing_keys import SealingKeys
-    from veil.dev.steps import Steps
-    from veil.fhe.circuits.spec import Parameters
-    from veil.fhe.evaluation import installed
-    from veil.identity import Identity
+    from veil.base.identity import Identity
+    from veil.cli.dev_cluster.steps import Steps
+    from veil.secrecy.ceremony.committee import entry, sign_report
+    from veil.secrecy.ceremony.dealing import next_number
+    from veil.secrecy.ceremony.keyplan import DEFAULT_PARAMETERS
+    from veil.secrecy.ceremony.sealing_keys import SealingKeys
+    from veil.secrecy.fhe.circuits.spec import Parameters
+    from veil.secrecy.fhe.evaluation import installed
 
     parameter_set: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
     steps = Steps()
@@ -170,12 +170,12 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
 
 
 async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> None:
-    from veil.ceremony.epoch_files import hand_over, load_epoch
-    from veil.chain.records import EpochDigests
-    from veil.mesh.blobs import BlobStore
-    from veil.types import Epoch
-    from veil.wire.codec import digest
-    from veil.wire.dealers import dealers_of
+    from veil.base.types import Epoch
+    from veil.cluster.chain.records import EpochDigests
+    from veil.cluster.mesh.blobs import BlobStore
+    from veil.model.wire.codec import digest
+    from veil.model.wire.dealers import dealers_of
+    from veil.secrecy.ceremony.epoch_files import hand_over, load_epoch
 
     epoch, _ = load_epoch(epoch_directory)
     if epoch.seals_marks or dealers_of(epoch) or not epoch.has_archives:  # nodes may have joined since the ceremony
@@ -202,8 +202,8 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
     """
 
     async def act() -> None:
-        from veil.ceremony import epoch_admin
-        from veil.types import Epoch
+        from veil.base.types import Epoch
+        from veil.secrecy.ceremony import epoch_admin
 
         async with registry_read(directory, keystore) as (chain, projection):
             epoch_state = epoch_admin.state_of(projection, epoch)
@@ -240,8 +240,8 @@ def retire(epoch: int, force: bool, keystore: Path | None, directory: Path) -> N
     """Retire EPOCH for good, so that no new round uses it. This also withdraws an epoch that was never activated."""
 
     async def act() -> None:
-        from veil.ceremony import epoch_admin
-        from veil.types import Epoch
+        from veil.base.types import Epoch
+        from veil.secrecy.ceremony import epoch_admin
 
         async with registry_read(directory, keystore) as (chain, projection):
             successor = projection.next_epoch()
@@ -265,7 +265,7 @@ def list_(connection: NodeConnection, output: str, directory: Path | None) -> No
     """
 
     async def read(directory: Path) -> list[dict[str, Any]]:
-        from veil.ceremony.epoch_admin import states
+        from veil.secrecy.ceremony.epoch_admin import states
 
         async with registry_read(directory, None) as (_, projection):
             return [_state_fields(state) for state in states(projection)]
@@ -308,8 +308,8 @@ def show(epoch: int | None, output: str, directory: Path) -> None:
     """
 
     async def read() -> dict[str, Any]:
-        from veil.ceremony.epoch_admin import state_of
-        from veil.wire.dealers import check_dealers
+        from veil.model.wire.dealers import check_dealers
+        from veil.secrecy.ceremony.epoch_admin import state_of
 
         async with registry_read(directory, None) as (chain, projection):
             epoch_state, members = state_of(projection, epoch or _active_epoch(projection)), projection.members()
@@ -348,15 +348,15 @@ def _guarantee_fields(epoch: "KeyEpoch", projection: "Projection", directory: Pa
 
     It leaves the decisions out while the node lacks the epoch's encoding, which it fetches only for an accepted epoch.
     """
-    from veil.fhe.encoding import parse_encoding
-    from veil.mesh.blobs import BlobStore
+    from veil.base.types import Digest
+    from veil.cluster.mesh.blobs import BlobStore
+    from veil.model.store.journal.journal import read_only
+    from veil.model.store.journal.rounds import Rounds
+    from veil.model.store.journal.shares import StoredShares
+    from veil.model.store.weakening import limits_in
     from veil.node.epochs.budget import limit_by
-    from veil.placement.promises import nearest_limit
-    from veil.store.journal.journal import read_only
-    from veil.store.journal.rounds import Rounds
-    from veil.store.journal.shares import StoredShares
-    from veil.store.weakening import limits_in
-    from veil.types import Digest
+    from veil.secrecy.fhe.encoding import parse_encoding
+    from veil.secrecy.placement.promises import nearest_limit
 
     fields = {"organisationsToDecrypt": to_decrypt(epoch, projection)}
     blobs, policy = BlobStore(directory / "blobs"), limits_in(projection.policy())
@@ -381,10 +381,10 @@ def public(file: Path, directory: Path) -> None:
     """
 
     async def read() -> "dict[int, bytes]":
-        from veil.ceremony.epoch_admin import states
+        from veil.base.types import Digest
+        from veil.cluster.mesh.blobs import BlobStore
         from veil.errors import NotFound
-        from veil.mesh.blobs import BlobStore
-        from veil.types import Digest
+        from veil.secrecy.ceremony.epoch_admin import states
 
         async with registry_read(directory, None) as (_, projection):
             epoch_states = [epoch_state for epoch_state in states(projection) if epoch_state.state != "Retired"]

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from veil import __version__
-from veil.types import Obj
+from veil.base.types import Obj
 
 MEMBERS = ("Active", "Cordoned")
 
@@ -18,8 +18,8 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
     name = "version"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, ...]:
-        from veil.wire import compatibility
-        from veil.wire.compatibility import ANY_VERSION, release_of, version_text
+        from veil.model.wire import compatibility
+        from veil.model.wire.compatibility import ANY_VERSION, release_of, version_text
 
         if value == "none":
             return ANY_VERSION
@@ -33,7 +33,7 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
 
 def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
     """Returns the members that are older than ``least`` or have not said what they run, each with its version if known."""
-    from veil.wire.compatibility import release_of
+    from veil.model.wire.compatibility import release_of
 
     older = []
     for node in nodes:
@@ -46,7 +46,7 @@ def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
 
 def lowering_warnings(before: tuple[int, ...], wanted: tuple[int, ...]) -> list[str]:
     """Returns what stops working when the least version goes from ``before`` to ``wanted``."""
-    from veil.wire import compatibility
+    from veil.model.wire import compatibility
 
     warnings = []
     if compatibility.EXTENSIBLE_FORMS.is_in(before) and not compatibility.EXTENSIBLE_FORMS.is_in(wanted):

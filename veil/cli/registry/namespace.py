@@ -2,8 +2,8 @@
 
 import click
 
-from veil.cli.groups import CommandGroup
 from veil.cli.registry.rights import rights
+from veil.client.command_line.groups import CommandGroup
 
 
 @click.group(cls=CommandGroup, commands=[rights])

@@ -8,8 +8,8 @@ import click
 from veil.cli.registry.administration import KEYSTORE, prints_call
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.types import Address
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
 
 accept_option = click.option("--accept-with", type=KEYSTORE, help="also accept the offer, with this key of the new account")
 
@@ -24,7 +24,7 @@ def check_accept_with(accept_with: Path | str | None, *, is_scheduled: bool = Fa
 
 async def announce(chain: "RegistryChain", account: "Address", accepting: str) -> None:
     """Tells the signers of a printed call that it may be only an offer, which the command ``accepting`` completes."""
-    from veil.chain.governance.unsigned import sender_of
+    from veil.cluster.chain.governance.unsigned import sender_of
 
     if prints_call() and sender_of(chain) != account and await chain.asks_consent():
         click.echo(f"unless the new account makes it, this call is only an offer. To accept it: `{accepting}`", err=True)

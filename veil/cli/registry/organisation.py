@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.groups import CommandGroup
-from veil.cli.output import columns
 from veil.cli.registry.administration import (
     change_fields,
     directory_option,
@@ -23,13 +21,15 @@ from veil.cli.registry.administration import (
     tally_fields,
 )
 from veil.cli.registry.values import ADDRESS
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns
 from veil.errors import ConfigInvalid, NotFound
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.store.projection import Projection
-    from veil.store.rows import NodeRow, OrganisationRow
-    from veil.types import Address
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.store.projection import Projection
+    from veil.model.store.rows import NodeRow, OrganisationRow
 
 which_argument = click.argument("which", metavar="ORGANISATION")
 
@@ -72,7 +72,7 @@ def votes(withdraw: str | None, output: str, keystore: Path | str | None, direct
 
 
 async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> list[dict[str, Any]]:
-    from veil.chain.organisations.council import council_of
+    from veil.cluster.chain.organisations.council import council_of
 
     async with registry(directory, keystore) as chain:
         if (council := await council_of(chain)) is None:
@@ -159,8 +159,8 @@ def set_key(
 
     Naming the present key withdraws an offer.
     """
-    from veil.chain.governance.upgrades import call_by_timelock
-    from veil.chain.organisations.records import read_organisations
+    from veil.cluster.chain.governance.upgrades import call_by_timelock
+    from veil.cluster.chain.organisations.records import read_organisations
 
     if execute and not timelock:
         raise ConfigInvalid("--execute needs --timelock", hint="add it, or leave out --execute")
@@ -193,7 +193,7 @@ def set_seat(which: str, node: str, output: str, keystore: Path | str | None, di
 
     In a founded cluster the seat may hold the organisation's key share and validator, and its account may cast the vote.
     """
-    from veil.identity import peer_id_text
+    from veil.base.identity import peer_id_text
 
     async def act() -> dict[str, Any]:
         async with _changing(which, keystore, directory) as (chain, nodes, row):

@@ -7,8 +7,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import NodeConnection
-from veil.cli.groups import CommandGroup
 from veil.cli.notices import warn_of_announced, warn_of_notice
 from veil.cli.registry.administration import (
     directory_option,
@@ -23,14 +21,16 @@ from veil.cli.registry.channel import standby_contract
 from veil.cli.registry.least_version import LeastVersion, check_members, lowering_warnings
 from veil.cli.registry.signers import signers, trust_signer
 from veil.cli.registry.values import ADDRESS, ANY_ETHER, ether
+from veil.client.command_line.connection import NodeConnection
+from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.chain.records import StakeTerms
-    from veil.mesh.blobs import BlobStore
-    from veil.store.projection import Projection
-    from veil.wire.images import ImageList
-    from veil.wire.policy import ClusterPolicy
+    from veil.cluster.chain.client import RegistryChain
+    from veil.cluster.chain.records import StakeTerms
+    from veil.cluster.mesh.blobs import BlobStore
+    from veil.model.store.projection import Projection
+    from veil.model.wire.images import ImageList
+    from veil.model.wire.policy import ClusterPolicy
 
 
 class _Manifest(click.ParamType[bytes]):
@@ -40,7 +40,7 @@ class _Manifest(click.ParamType[bytes]):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
         from veil.errors import InvalidInput
-        from veil.wire.images import manifest_of
+        from veil.model.wire.images import manifest_of
 
         try:
             return manifest_of(value)
@@ -178,11 +178,11 @@ def set_(output: str, keystore: Path | None, directory: Path, force: bool, **giv
 
 
 async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) -> "ClusterPolicy":
-    from veil.channel.contract import check_channel
+    from veil.base.types import Address
+    from veil.cluster.channel.contract import check_channel
     from veil.errors import ConfigInvalid
-    from veil.types import Address
-    from veil.wire.forms import least_version_hint
-    from veil.wire.policy import changed, read_policy, write_policy
+    from veil.model.wire.forms import least_version_hint
+    from veil.model.wire.policy import changed, read_policy, write_policy
 
     if not changes:
         raise ConfigInvalid("nothing to change", hint="give at least one option: see `veil policy set --help`")
@@ -210,7 +210,7 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
 def _check_sealing(old_policy: "ClusterPolicy", new_policy: "ClusterPolicy", *, asked: bool | None) -> None:
     """Raises ConfigInvalid, or warns, if the least version keeps new Workloads from being sealed."""
     from veil.errors import ConfigInvalid
-    from veil.wire.compatibility import SEALED_BY_DEFAULT
+    from veil.model.wire.compatibility import SEALED_BY_DEFAULT
 
     reason = f"the policy allows nodes before {SEALED_BY_DEFAULT.version}, which do not seal by default"
     if asked and not new_policy.sealed_by_default:
@@ -297,8 +297,8 @@ async def _check_periods(chain: "RegistryChain", new_terms: "StakeTerms", force:
 
     It only warns with ``force``, and if leaving takes no longer than under the present terms.
     """
-    from veil.chain.governance import upgrades
-    from veil.chain.governance.time_to_leave import safe_delay_s, too_short
+    from veil.cluster.chain.governance import upgrades
+    from veil.cluster.chain.governance.time_to_leave import safe_delay_s, too_short
     from veil.errors import ConfigInvalid
 
     delay_s, periods = await upgrades.timelock_delay_s(chain), (new_terms.unbond_period_s, new_terms.resolve_period_s)
@@ -327,10 +327,10 @@ def pin_image(image: str, remove: bool, output: str, keystore: "Path | str | Non
 
 
 async def _pin(image: str, remove: bool, keystore: "Path | str | None", directory: Path) -> dict[str, str]:
+    from veil.base.types import Digest
     from veil.errors import ConfigInvalid
+    from veil.host.runtime.images.reference import parse_reference
     from veil.node.allowed_images import image_name
-    from veil.runtime.images.reference import parse_reference
-    from veil.types import Digest
 
     reference = parse_reference(image)
     if bool(reference.digest) == remove:
@@ -345,11 +345,11 @@ async def _pin(image: str, remove: bool, keystore: "Path | str | None", director
 async def _allow(
     images: tuple[bytes, ...], remove: bool, every: bool, keystore: "Path | str | None", directory: Path
 ) -> "ImageList":
+    from veil.base.types import Digest
+    from veil.cluster.mesh.blobs import BlobStore
     from veil.errors import Untrusted
-    from veil.mesh.blobs import BlobStore
-    from veil.types import Digest
-    from veil.wire.codec import encode
-    from veil.wire.images import ImageList
+    from veil.model.wire.codec import encode
+    from veil.model.wire.images import ImageList
 
     blobs = BlobStore(directory / "blobs")
     async with registry(directory, keystore) as chain:
@@ -367,10 +367,10 @@ async def _allow(
 
 async def _allowed(chain: "RegistryChain", blobs: "BlobStore") -> "ImageList":
     """Returns the list of allowed images that the registry names. Raises NotFound when this node does not have it."""
-    from veil.chain.images import image_list_digest
+    from veil.cluster.chain.images import image_list_digest
     from veil.errors import NotFound
-    from veil.wire.codec import decode
-    from veil.wire.images import ImageList
+    from veil.model.wire.codec import decode
+    from veil.model.wire.images import ImageList
 
     digest = await image_list_digest(chain)
     if digest is None:
@@ -411,8 +411,8 @@ def limit(
 
 
 async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | None", directory: Path) -> int:
-    from veil.store.projection import EVERY_NAMESPACE
-    from veil.wire.objects import namespace_id
+    from veil.model.store.projection import EVERY_NAMESPACE
+    from veil.model.wire.objects import namespace_id
 
     scope = namespace_id(namespace) if namespace else EVERY_NAMESPACE
     async with registry(directory, keystore) as chain:
@@ -471,13 +471,13 @@ def down_signers(count: int | None, output: str, keystore: "Path | str | None", 
 
 
 def _policy_of(projection: "Projection") -> "ClusterPolicy":
-    from veil.wire.policy import read_policy
+    from veil.model.wire.policy import read_policy
 
     return read_policy(projection.policy())
 
 
 def _show(cluster_policy: "ClusterPolicy", output: str) -> None:
-    from veil.wire.policy import policy_fields
+    from veil.model.wire.policy import policy_fields
 
     _print(policy_fields(cluster_policy), output)
 

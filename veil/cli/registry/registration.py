@@ -6,21 +6,21 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.types import rfc3339
 from veil.cli.registry.administration import print_fields
 from veil.cli.registry.values import ether
-from veil.types import rfc3339
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.types import Digest, PeerId
-    from veil.wire.nodes import KeyEpoch
+    from veil.base.types import Digest, PeerId
+    from veil.cluster.chain.client import RegistryChain
+    from veil.model.wire.nodes import KeyEpoch
 
 
 async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     """Returns what the registry has of the node now."""
-    from veil.chain.organisations.records import read_organisations
-    from veil.chain.ports import NODE_STATUSES
-    from veil.identity import peer_id_text
+    from veil.base.identity import peer_id_text
+    from veil.cluster.chain.organisations.records import read_organisations
+    from veil.cluster.chain.ports import NODE_STATUSES
 
     record = await chain.read("getNode", peer)
     operator, status = record[0], NODE_STATUSES[record[1]]
@@ -42,7 +42,7 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
 
 
 def own_peer(directory: Path) -> "PeerId":
-    from veil.identity import Identity
+    from veil.base.identity import Identity
 
     return Identity.load(directory / "peer.key").peer_id
 
@@ -61,9 +61,9 @@ def show(fields: dict[str, Any], output: str, next_step: str, *, with_stake: boo
 
 def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
     """Returns the epoch with ``digest``; None if the node in ``directory`` has not fetched it."""
+    from veil.cluster.mesh.blobs import BlobStore
     from veil.errors import NotFound
-    from veil.mesh.blobs import BlobStore
-    from veil.wire.dealers import decode_epoch
+    from veil.model.wire.dealers import decode_epoch
 
     try:
         return decode_epoch(BlobStore(directory / "blobs").read(digest))

@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.chain.governance.time_to_leave import DELAY_S, RESOLVE_PERIOD_S, UNBOND_PERIOD_S, too_short
-from veil.cli.groups import CommandGroup
+from veil.base.types import rfc3339
 from veil.cli.registry import administration, timelock, votes
 from veil.cli.registry.administration import (
     KEYSTORE,
@@ -27,13 +26,14 @@ from veil.cli.registry.channel import deploy_channel
 from veil.cli.registry.role import role
 from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
 from veil.cli.superseded import old_channel, old_governor, superseded
-from veil.types import rfc3339
+from veil.client.command_line.groups import CommandGroup
+from veil.cluster.chain.governance.time_to_leave import DELAY_S, RESOLVE_PERIOD_S, UNBOND_PERIOD_S, too_short
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.chain.governance.deploy import Deployment
-    from veil.chain.governance.upgrades import Status
-    from veil.types import Address
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
+    from veil.cluster.chain.governance.deploy import Deployment
+    from veil.cluster.chain.governance.upgrades import Status
 
 
 @click.group(cls=CommandGroup)
@@ -52,7 +52,7 @@ class _CallText(click.ParamType[bytes]):
     name = "call"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
-        from veil.chain.governance.call_text import written_call
+        from veil.cluster.chain.governance.call_text import written_call
 
         try:
             return value if isinstance(value, bytes) else written_call(value)
@@ -100,9 +100,9 @@ def deploy(
     The admin gets each role for which you name no other account. Organisations that do not trust each other give the roles to a
     multisig and use --print-call. More than ten organisations vote instead: name them with --governor.
     """
-    from veil.chain.endpoints.finality import deepest
-    from veil.chain.governance.deploy import Governance, deploy_governed
-    from veil.channel.contract import channel_creation
+    from veil.cluster.chain.endpoints.finality import deepest
+    from veil.cluster.chain.governance.deploy import Governance, deploy_governed
+    from veil.cluster.channel.contract import channel_creation
     from veil.errors import ConfigInvalid
 
     endpoints = _endpoints(rpc)
@@ -138,8 +138,8 @@ def deploy(
 
 def _endpoints(rpc: str) -> list[str]:
     """Reads ``--rpc`` as a node reads VEIL_CHAIN_RPC. Raises ConfigInvalid."""
+    from veil.base.settings.values import urls
     from veil.errors import ConfigInvalid
-    from veil.settings.values import urls
 
     with suppress(ValueError):
         if parsed_urls := urls(rpc):
@@ -148,8 +148,8 @@ def _endpoints(rpc: str) -> list[str]:
 
 
 async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:
-    from veil.chain.endpoints.failover import Endpoints
-    from veil.chain.governance.deploy import NOWHERE
+    from veil.cluster.chain.endpoints.failover import Endpoints
+    from veil.cluster.chain.governance.deploy import NOWHERE
 
     endpoints = Endpoints(rpc, registry=NOWHERE)
     try:
@@ -210,8 +210,8 @@ def status(output: str, directory: Path) -> None:
     codeOfThisRelease lists the contracts whose code on the chain matches this release byte for byte. implementationOfRelease
     names the earlier release whose code a registry still runs.
     """
-    from veil.chain.governance import upgrades
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
+    from veil.cluster.chain.governance import upgrades
 
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with administration.registry(directory, None) as chain:
@@ -256,9 +256,9 @@ def status(output: str, directory: Path) -> None:
 
 async def _channel_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
     """Returns the channel's fields, or none if the policy names no channel."""
-    from veil.channel.contract import is_released
-    from veil.types import Address
-    from veil.wire.policy import read_policy
+    from veil.base.types import Address
+    from veil.cluster.channel.contract import is_released
+    from veil.model.wire.policy import read_policy
 
     if not (channel := read_policy(await chain.get_policy()).channel_address):
         return {}
@@ -317,7 +317,7 @@ def upgrade(
 
 async def _warn_of_superseded(chain: "RegistryChain", near_block: int) -> None:
     """Names the contracts that an upgrade leaves behind. An upgrade does not need them, so a failure here only warns."""
-    from veil.chain.governance import upgrades
+    from veil.cluster.chain.governance import upgrades
     from veil.errors import VeilError
 
     try:
@@ -335,8 +335,8 @@ async def _upgrade(
     keystore: Path | str | None,
     directory: Path,
 ) -> dict[str, Any]:
-    from veil.chain.governance import upgrades
-    from veil.chain.governance.deploy import deploy_code
+    from veil.cluster.chain.governance import upgrades
+    from veil.cluster.chain.governance.deploy import deploy_code
 
     async with administration.registry(directory, keystore) as chain:
         await _warn_of_superseded(chain, timelock.first_block(directory))
@@ -369,7 +369,7 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
     """Credit ACCOUNT with AMOUNT ether from the pool of forfeited stakes and bonds. `veil node withdraw` collects it."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import upgrades
+        from veil.cluster.chain.governance import upgrades
 
         async with administration.registry(directory, keystore) as chain:
             if not execute:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.groups import CommandGroup
+from veil.base.types import namespace_of
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -18,11 +18,11 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.transfer import transfer
 from veil.cli.registry.values import ADDRESS
-from veil.types import namespace_of
+from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
-    from veil.chain.records import Right
-    from veil.types import Address
+    from veil.base.types import Address
+    from veil.cluster.chain.records import Right
 
 NAMES = ("edit", "request", "view")
 RIGHTS = click.argument("rights", type=click.Choice(NAMES), nargs=-1, required=True)
@@ -45,9 +45,9 @@ def list_(namespace: str, output: str, directory: Path) -> None:
     """Show the owner of NAMESPACE and the rights of other accounts."""
 
     async def read() -> dict[str, Any]:
-        from veil.chain.records import Right, organisation_role, role_address
+        from veil.cluster.chain.records import Right, organisation_role, role_address
         from veil.errors import NotFound
-        from veil.wire.objects import KINDS, object_id
+        from veil.model.wire.objects import KINDS, object_id
 
         async with registry_read(directory, None) as (chain, projection):
             namespace_object_id = object_id(namespace, "")
@@ -125,10 +125,10 @@ async def _change(
     keystore: "Path | str | None",
     directory: Path,
 ) -> dict[str, Any]:
-    from veil.chain.records import Right
+    from veil.cluster.chain.records import Right
     from veil.errors import Conflict
-    from veil.objects.names.errors import names_in_errors
-    from veil.wire.objects import namespace_id
+    from veil.model.wire.objects import namespace_id
+    from veil.secrecy.objects.names.errors import names_in_errors
 
     scope, named_rights = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
     with names_in_errors(namespace):
@@ -142,7 +142,7 @@ async def _change(
 
 
 def _names(held_rights: "Right") -> list[str]:
-    from veil.chain.records import Right
+    from veil.cluster.chain.records import Right
 
     return [name for name in NAMES if Right[name.upper()] in held_rights]
 

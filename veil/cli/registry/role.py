@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -24,9 +23,10 @@ from veil.cli.registry.administration import (
     show_change,
 )
 from veil.cli.registry.values import ADDRESS
+from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
-    from veil.types import Address
+    from veil.base.types import Address
 
 
 @click.group(cls=CommandGroup, short_help="show, grant and revoke roles")
@@ -44,7 +44,7 @@ def list_(output: str, directory: Path) -> None:
     """Show who holds each role, and which role administers it."""
 
     async def read() -> dict[str, Any]:
-        from veil.chain.governance.upgrades import role_admin, role_holders
+        from veil.cluster.chain.governance.upgrades import role_admin, role_holders
 
         async with registry(directory, None) as chain:
             holders = await role_holders(chain)
@@ -85,7 +85,7 @@ def revoke(name: str, account: "Address", execute: bool, output: str, keystore: 
 async def _change(
     name: str, account: "Address", held: bool, execute: bool, keystore: "Path | str | None", directory: Path
 ) -> dict[str, Any]:
-    from veil.chain.governance.upgrades import change_role
+    from veil.cluster.chain.governance.upgrades import change_role
 
     async with registry(directory, keystore) as chain:
         if held and not execute:
@@ -110,7 +110,7 @@ def set_admin(name: str, admin_role: str, execute: bool, output: str, keystore: 
     """Let the holders of ADMIN_ROLE grant and revoke ROLE, for example so that a team manages its own members."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance.upgrades import change_role_admin, role_admin
+        from veil.cluster.chain.governance.upgrades import change_role_admin, role_admin
 
         async with registry(directory, keystore) as chain:
             operation = await change_role_admin(chain, name, admin_role, execute=execute)

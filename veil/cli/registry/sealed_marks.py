@@ -8,12 +8,12 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from veil.base.types import Obj, PeerId
 from veil.cli.registry.least_version import nodes_known_to, older_members
-from veil.types import Obj, PeerId
-from veil.wire import compatibility
+from veil.model.wire import compatibility
 
 if TYPE_CHECKING:
-    from veil.store.rows import NodeRow
+    from veil.model.store.rows import NodeRow
 
 OR_OTHER_COMMITTEE = "or hold a ceremony for a committee of updated nodes. The active epoch keeps working meanwhile"
 OR_FORCE = "or give --force: older nodes then take no part in placement"
@@ -26,7 +26,7 @@ def too_old(
 
     ``nodes`` are a node's Node objects, which can lag behind the registry: only their versions are believed.
     """
-    from veil.identity import peer_id_text
+    from veil.base.identity import peer_id_text
 
     statuses = [node.get("status") or {} for node in nodes]
     versions = {status.get("peerID"): status.get("version", "") for status in statuses}

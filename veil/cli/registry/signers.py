@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection
 from veil.cli.notices import warn_of_notice
 from veil.cli.registry.administration import (
     directory_option,
@@ -19,10 +18,11 @@ from veil.cli.registry.administration import (
     registry,
     registry_read,
 )
+from veil.client.command_line.connection import NodeConnection
 
 if TYPE_CHECKING:
-    from veil.signatures.signers import ImageSigner
-    from veil.wire.policy import ClusterPolicy
+    from veil.host.signatures.signers import ImageSigner
+    from veil.model.wire.policy import ClusterPolicy
 
 _FILE = click.Path(dir_okay=False, path_type=Path)
 
@@ -78,7 +78,7 @@ def signers(connection: NodeConnection, output: str, directory: Path | None) -> 
     """List the signers that the cluster trusts. With --dir they are read from the chain, otherwise from the kubeconfig's node."""
     from veil.client.kinds import CLUSTERPOLICIES
     from veil.errors import NotFound
-    from veil.wire.policy import signers_in
+    from veil.model.wire.policy import signers_in
 
     async def read(directory: Path) -> list[dict[str, str]]:
         async with registry_read(directory, None) as (_, projection):
@@ -97,8 +97,8 @@ def signers(connection: NodeConnection, output: str, directory: Path | None) -> 
 def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> "ImageSigner | None":
     """Returns the signer that the options describe; None for a removal. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
-    from veil.signatures.signers import identity_signer, key_signer
-    from veil.wire.signers import SIGNER_NAME
+    from veil.host.signatures.signers import identity_signer, key_signer
+    from veil.model.wire.signers import SIGNER_NAME
 
     if not re.search(SIGNER_NAME, name):
         raise ConfigInvalid(f"{name!r} is no name for a signer", hint="use up to 63 lower-case letters, digits, - and .")
@@ -116,9 +116,9 @@ def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> "I
 def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None", *, every: bool = False) -> "ClusterPolicy":
     """Returns the policy with ``signer`` under ``name``, or with none. Raises NotFound, InvalidInput."""
     from veil.errors import ConfigInvalid, LimitExceeded, NotFound
-    from veil.wire.codec import sha256
-    from veil.wire.policy import changed
-    from veil.wire.signers import SIGNERS_MAX, TrustedSigner, written_subject
+    from veil.model.wire.codec import sha256
+    from veil.model.wire.policy import changed
+    from veil.model.wire.signers import SIGNERS_MAX, TrustedSigner, written_subject
 
     new_signers = [entry for entry in policy.signers if entry.name != name]
     if signer is not None:
@@ -139,8 +139,8 @@ def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None"
 async def _trust(
     name: str, signer: "ImageSigner | None", every: bool, keystore: Path | str | None, directory: Path
 ) -> list[dict[str, str]]:
-    from veil.mesh.blobs import BlobStore
-    from veil.wire.policy import read_policy, write_policy
+    from veil.cluster.mesh.blobs import BlobStore
+    from veil.model.wire.policy import read_policy, write_policy
 
     async with registry_read(directory, None) as (_, projection):
         new_policy = with_signer(read_policy(projection.announced_policy()), name, signer, every=every)

@@ -20,7 +20,7 @@ from veil.cli.registry.administration import (
 from veil.cli.registry.values import DIGEST
 
 if TYPE_CHECKING:
-    from veil.types import Digest
+    from veil.base.types import Digest
 
 
 @click.command(short_help="stop writes in an emergency")
@@ -56,7 +56,7 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
     """End a pause early. This goes through the timelock, so it takes effect after the delay."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import upgrades
+        from veil.cluster.chain.governance import upgrades
 
         async with registry(directory, keystore) as chain:
             operation = await upgrades.unpause(chain, execute=execute)
@@ -76,8 +76,8 @@ def set_delay(seconds: int, force: bool, execute: bool, output: str, keystore: "
     """Make later changes wait SECONDS in the timelock. This change itself waits for the present delay."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import upgrades
-        from veil.chain.governance.time_to_leave import safe_delay_s, too_short
+        from veil.cluster.chain.governance import upgrades
+        from veil.cluster.chain.governance.time_to_leave import safe_delay_s, too_short
         from veil.errors import ConfigInvalid
 
         async with registry(directory, keystore) as chain:
@@ -98,8 +98,8 @@ def changes(output: str, directory: Path) -> None:
     """List the changes that wait in the timelock, and when each is due. An operator who disagrees can leave before then."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain.governance import upgrades
-        from veil.chain.governance.timelock_queue import describe_operation
+        from veil.cluster.chain.governance import upgrades
+        from veil.cluster.chain.governance.timelock_queue import describe_operation
 
         async with registry(directory, None) as chain:
             operations, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
@@ -143,8 +143,8 @@ def cancel(operation: "Digest", output: str, keystore: "Path | str | None", dire
 
 def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | None", directory: Path) -> None:
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import upgrades
-        from veil.chain.governance.timelock_queue import describe_operation
+        from veil.cluster.chain.governance import upgrades
+        from veil.cluster.chain.governance.timelock_queue import describe_operation
 
         async with registry(directory, keystore) as chain:
             end = upgrades.execute if state == "Done" else upgrades.cancel
@@ -158,7 +158,7 @@ def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | N
 
 
 def first_block(directory: Path) -> int:
-    from veil.settings.loading import load_settings
+    from veil.base.settings.loading import load_settings
 
     return load_settings(directory).contract_block
 

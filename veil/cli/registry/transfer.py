@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.types import NamespaceId
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -21,11 +22,10 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.offers import accept_option, announce, check_accept_with
 from veil.cli.registry.values import ADDRESS
-from veil.types import NamespaceId
 
 if TYPE_CHECKING:
-    from veil.chain.client import RegistryChain
-    from veil.types import Address
+    from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class _Transfer:
 
     @property
     def where(self) -> NamespaceId:
-        from veil.wire.objects import namespace_id
+        from veil.model.wire.objects import namespace_id
 
         return namespace_id(self.namespace)
 
@@ -65,9 +65,9 @@ def transfer(namespace: str, account: "Address | None", role: str | None, output
 
     All rights that you granted then end, and you cannot undo it. Until then, naming the present owner withdraws the offer.
     """
-    from veil.chain.records import role_address, role_id
+    from veil.cluster.chain.records import role_address, role_id
     from veil.errors import ConfigInvalid
-    from veil.objects.names.errors import names_in_errors
+    from veil.secrecy.objects.names.errors import names_in_errors
 
     if (account is None) == (not role):
         raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")
@@ -114,7 +114,7 @@ async def _transfer(
 
 
 async def _send(chain: "RegistryChain", request: _Transfer) -> None:
-    from veil.chain.records import role_id
+    from veil.cluster.chain.records import role_id
 
     if request.role:
         await chain.set_namespace_owner_role(request.where, role_id(request.role))
@@ -124,8 +124,8 @@ async def _send(chain: "RegistryChain", request: _Transfer) -> None:
 
 async def _by_timelock(chain: "RegistryChain", request: _Transfer, execute: bool) -> dict[str, str]:
     """Schedules the call and returns its fields, or executes it and returns none."""
-    from veil.chain.governance.upgrades import call_by_timelock
-    from veil.chain.records import role_id
+    from veil.cluster.chain.governance.upgrades import call_by_timelock
+    from veil.cluster.chain.records import role_id
 
     if request.role:
         call = chain.encode("setNamespaceOwnerRole", request.where, role_id(request.role))

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 if TYPE_CHECKING:
-    from veil.types import Address, Digest, PeerId
+    from veil.base.types import Address, Digest, PeerId
 
 WEI_PER_ETHER = 10**18
 
@@ -20,7 +20,7 @@ class _Address(click.ParamType["Address"]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Address":
         from eth_utils.address import is_address, to_checksum_address
 
-        from veil.types import Address
+        from veil.base.types import Address
 
         if not is_address(value):
             hint = "`veil get nodes -o yaml` has each node's as `operator`"
@@ -34,7 +34,7 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
     name = "accounts"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "tuple[Address, ...]":
-        from veil.chain.governance.deploy import VOTERS_MAX
+        from veil.cluster.chain.governance.deploy import VOTERS_MAX
 
         if isinstance(value, tuple):
             return value
@@ -52,8 +52,8 @@ class _Peer(click.ParamType["PeerId"]):
     name = "peer"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "PeerId":
+        from veil.base.identity import parse_peer_id
         from veil.errors import ConfigInvalid, VeilError
-        from veil.identity import parse_peer_id
 
         try:
             return parse_peer_id(value)
@@ -73,7 +73,7 @@ class _Ether(click.ParamType[int]):
         self._least_wei = least_wei
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        from veil.settings.values import wei
+        from veil.base.settings.values import wei
 
         try:
             return wei(value, least=self._least_wei)
@@ -87,7 +87,7 @@ class _Digest(click.ParamType["Digest"]):
     name = "digest"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Digest":
-        from veil.types import Digest
+        from veil.base.types import Digest
 
         try:
             raw = bytes.fromhex(str(value).removeprefix("0x"))

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.types import rfc3339
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -19,11 +20,10 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.timelock import first_block
 from veil.cli.registry.values import ADDRESS, CONTENT, DIGEST
-from veil.types import rfc3339
 
 if TYPE_CHECKING:
-    from veil.chain.governance.governor import Proposal
-    from veil.types import Address, Digest
+    from veil.base.types import Address, Digest
+    from veil.cluster.chain.governance.governor import Proposal
 
 
 @click.command(short_help="propose a change for a vote")
@@ -54,7 +54,7 @@ def propose(
         raise ConfigInvalid("what is proposed?", hint="name a file that a command printed with --print-call, or --admit, --expel")
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import votes
+        from veil.cluster.chain.governance import votes
 
         calls = votes.calls_of(file) if file is not None else []
         async with registry(directory, keystore) as chain:
@@ -72,7 +72,7 @@ def proposals(output: str, directory: Path) -> None:
     """List the proposals with their changes, reasons, deadlines and votes."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain.governance import votes
+        from veil.cluster.chain.governance import votes
 
         async with registry(directory, None) as chain:
             results = await votes.proposals(chain, first_block(directory))
@@ -103,7 +103,7 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
     """Vote on PROPOSAL, as `veil registry proposals` names it. You cannot change your vote."""
 
     async def act() -> dict[str, int]:
-        from veil.chain.governance import votes
+        from veil.cluster.chain.governance import votes
 
         async with registry(directory, keystore) as chain:
             return await votes.vote(chain, first_block(directory), proposal, choice)
@@ -124,7 +124,7 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
     """
 
     async def act() -> dict[str, str]:
-        from veil.chain.governance import votes
+        from veil.cluster.chain.governance import votes
 
         async with registry(directory, keystore) as chain:
             return change_fields(await votes.schedule(chain, first_block(directory), proposal), executed=False)
@@ -147,8 +147,8 @@ def governor(code: "Address | None", keystore: Path | str | None, directory: Pat
     """
 
     async def act() -> "tuple[Address, dict[str, Any]]":
-        from veil.chain.governance import votes
-        from veil.chain.governance.unsigned import CallToMake, safe_batch
+        from veil.cluster.chain.governance import votes
+        from veil.cluster.chain.governance.unsigned import CallToMake, safe_batch
 
         async with registry(directory, keystore) as chain:
             new_governor, calls = await votes.replacement(chain, first_block(directory), code)
@@ -162,7 +162,7 @@ def governor(code: "Address | None", keystore: Path | str | None, directory: Pat
 
 
 def _describe_proposal(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
-    from veil.chain.governance.timelock_queue import effects
+    from veil.cluster.chain.governance.timelock_queue import effects
 
     return {
         "proposal": proposal.id.hex(),

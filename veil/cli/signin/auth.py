@@ -4,9 +4,9 @@ from typing import Any
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
-from veil.cli.groups import CommandGroup
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.groups import CommandGroup
 from veil.errors import ConfigInvalid
 
 _MYSELF = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
@@ -124,7 +124,7 @@ def _parse_resource(text: str) -> dict[str, str]:
 
 
 def _print_rules(status: Any) -> None:
-    from veil.cli.output import columns
+    from veil.client.command_line.output import columns
 
     rows = [
         [" ".join(rule.get(key, ())) for key in ("resources", "apiGroups", "resourceNames", "verbs")]

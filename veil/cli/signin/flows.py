@@ -10,6 +10,7 @@ from typing import TypeVar
 import click
 import msgspec
 
+from veil.base.output.printable import printable
 from veil.client import sign_in
 from veil.client.blocking import BlockingClient
 from veil.client.callback import BrowserCallback
@@ -17,7 +18,6 @@ from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import Call
 from veil.client.sign_in import BrowserWish, SignInOffer, SignInProof, SignInResult
 from veil.errors import DeadlineExceeded, Unavailable, VeilError, WireInvalid
-from veil.output.printable import printable
 
 SLOWER_S = 5
 """How much longer the pause gets after each slow_down. Source: RFC 8628, section 3.5."""

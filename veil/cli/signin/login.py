@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.base.output.printable import printable
+from veil.base.types import Secret
+from veil.client.command_line.connection import NodeConnection
 from veil.errors import ConfigInvalid
-from veil.output.printable import printable
-from veil.types import Secret
 
 _SERVER = re.compile(r"(?:https://)?((?:(?:[a-z0-9_-]{1,63}\.)*[a-z0-9_-]{1,63}|\[[0-9a-f:.]+\])(?::([0-9]{1,5}))?)/?")
 

@@ -2,7 +2,7 @@
 
 import click
 
-from veil.cli.connection import NodeConnection
+from veil.client.command_line.connection import NodeConnection
 from veil.errors import ConfigInvalid
 
 

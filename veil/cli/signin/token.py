@@ -6,14 +6,14 @@ from urllib.parse import quote
 import click
 import msgspec
 
-from veil.cli.connection import NodeConnection, namespace_option, parse_duration
-from veil.cli.groups import CommandGroup
-from veil.cli.output import columns, dump
+from veil.base.output.printable import printable
+from veil.base.types import Obj, Secret
+from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns, dump
 from veil.client.requests import Call
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, TOKENS, TokenWish
 from veil.errors import ConfigInvalid
-from veil.output.printable import printable
-from veil.types import Obj, Secret
 
 
 @click.group(cls=CommandGroup)

@@ -9,12 +9,12 @@ import hashlib
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from veil.access.access import Access
 from veil.api.server import ApiServer
+from veil.base.types import Address
 from veil.errors import Forbidden
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Address
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
+from veil.secrecy.access.access import Access
 
 GUESTS_MAX = 256
 """How many guests have a socket at a time. For one more, the guest without a session that asked longest ago loses its own."""

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from veil.api.access.tls import ApiCertificates, ensure_certificates, server_context
+from veil.base.types import Clock
 from veil.errors import ConfigInvalid
-from veil.types import Clock
 
 POLL_S = 60.0
 

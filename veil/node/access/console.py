@@ -4,16 +4,16 @@ import logging
 import ssl
 from collections.abc import Callable
 
-from veil.access.log import AccessLog
-from veil.console.server import Console
-from veil.console.signing_texts import SigningTexts
+from veil.api.console.server import Console
+from veil.api.console.signing_texts import SigningTexts
+from veil.api.signin.sign_ins import SignIns
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Clock, Obj, Random
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.certificates import ConsoleCertificate
 from veil.node.access.listeners import Endpoint
 from veil.node.access.login import NodeLogin
-from veil.settings.node import NodeSettings
-from veil.signin.sign_ins import SignIns
-from veil.types import Clock, Obj, Random
+from veil.secrecy.access.log import AccessLog
 
 log = logging.getLogger(__name__)
 

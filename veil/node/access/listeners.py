@@ -6,15 +6,15 @@ import re
 from contextlib import suppress
 
 from veil.api.access.authentication import ensure_token
+from veil.base.durable import ORDINARY_MODE, replace_file, replacing
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Clock, Secret, SystemClock
 from veil.client import kubeconfig
 from veil.client.kubeconfig import KubeConfig
-from veil.durable import ORDINARY_MODE, replace_file, replacing
+from veil.cluster.mesh.interfaces import machine_addresses
+from veil.cluster.mesh.own_address import hosts_in
 from veil.errors import ConfigInvalid, StorageUnavailable
-from veil.mesh.interfaces import machine_addresses
-from veil.mesh.own_address import hosts_in
 from veil.node.access.certificates import OwnCertificates
-from veil.settings.node import NodeSettings
-from veil.types import Clock, Secret, SystemClock
 
 log = logging.getLogger(__name__)
 

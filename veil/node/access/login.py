@@ -10,22 +10,22 @@ from eth_keys.exceptions import BadSignature
 from eth_utils.address import is_address, to_checksum_address
 from eth_utils.exceptions import ValidationError
 
+from veil.api.console.login import Visitor
+from veil.api.console.sessions import LASTS_S, Halves
+from veil.api.console.signing_texts import SigningTexts
+from veil.api.signin.sign_ins import SignIns
+from veil.base.types import Address, Obj, Secret
 from veil.client.kubeconfig import KubeConfig
 from veil.client.sign_in import PROGRAM_PREFIX, SESSION_PREFIX, SignInProof
-from veil.console.login import Visitor
-from veil.console.sessions import LASTS_S, Halves
-from veil.console.signing_texts import SigningTexts
 from veil.errors import Forbidden, InvalidInput, Refused, Unavailable
 from veil.node.access.account_sockets import GuestAccounts
-from veil.signin.sign_ins import SignIns
-from veil.types import Address, Obj, Secret
 
 MARK_CHARS = 8
 """How many digits of the token's SHA-256 the login page gets: enough to pick it from a file with several."""
 
 
 class NodeLogin:
-    """Implements :class:`veil.console.login.Login`, whose methods say what they return.
+    """Implements :class:`veil.api.console.login.Login`, whose methods say what they return.
 
     ``socket`` is where the API answers the operator and the node's users. ``guests`` are people here, not replicas: accounts that
     sign in with a signature and may only look. Each gets a socket of its own. ``sign_ins`` is None for a node without users.
@@ -82,8 +82,8 @@ class NodeLogin:
         """Completes a sign-in at the provider, and returns the two halves of the session's token, and the user's name.
 
         The browser keeps one half as a cookie, and the page sends the other as a header. A cookie alone must be worth nothing,
-        because browsers send it to every port of the host (:mod:`veil.console.sessions`). Together the halves make up the whole
-        token, so the console has nothing to keep.
+        because browsers send it to every port of the host (:mod:`veil.api.console.sessions`). Together the halves make up the
+        whole token, so the console has nothing to keep.
         """
         session = await self._users().people().begin(SignInProof(verifier, code, f"https://{host}/"), source, LASTS_S)
         secret = session.token.removeprefix(SESSION_PREFIX)
@@ -132,7 +132,7 @@ def _join_halves(halves: Halves) -> str:
 
 def signer_of(text: str, signature: str) -> Address | None:
     """Returns the account that signed ``text`` as a message (EIP-191); None for what is no signature."""
-    from veil.chain.accounts import Account, encode_defunct
+    from veil.cluster.chain.accounts import Account, encode_defunct
 
     try:
         return Address(Account.recover_message(encode_defunct(text=text), signature=signature))

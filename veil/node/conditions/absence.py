@@ -7,7 +7,7 @@ node, and it must not act again before it has fetched what they wrote.
 import logging
 from collections.abc import Callable
 
-from veil.types import Clock
+from veil.base.types import Clock
 
 log = logging.getLogger(__name__)
 

@@ -5,24 +5,24 @@ Each returns what is wrong in words (empty for nothing), or a verdict with a rea
 
 from collections.abc import Container
 
-from veil.agent.machine.gpus import Gpus
-from veil.agent.machine.pressure import Pressure, Pressures
-from veil.agent.warnings import InstanceWarnings
+from veil.base.identity import peer_id_text
+from veil.base.types import Address, PeerId
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import NotFound
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh, PeerState
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.agent.machine.gpus import Gpus
+from veil.host.agent.machine.pressure import Pressure, Pressures
+from veil.host.agent.warnings import InstanceWarnings
+from veil.host.runtime.ports import Runtime
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.store.announced import announcements
+from veil.model.store.projection import Projection
+from veil.model.store.rows import MEMBER_STATUSES
+from veil.model.store.weakening import notice_s
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.controllers import ControllersChild
 from veil.node.peers.reachability import Reachability
-from veil.placement.ports import EpochParts
-from veil.pods.namespace import KubernetesNamespace
-from veil.runtime.ports import Runtime
-from veil.services.supervisor import CarrierSupervisor
-from veil.store.announced import announcements
-from veil.store.projection import Projection
-from veil.store.rows import MEMBER_STATUSES
-from veil.store.weakening import notice_s
-from veil.types import Address, PeerId
+from veil.secrecy.placement.ports import EpochParts
 
 ANNOUNCEMENTS_SHOWN = 8
 """How many weaker limits a condition names; `veil policy get --dir` names all."""

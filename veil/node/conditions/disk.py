@@ -7,11 +7,11 @@ each with an error of its own; this says it in one place, before something fails
 import shutil
 from pathlib import Path
 
+from veil.base.monitoring import metrics
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.watch.disk import DAY_S, disk_forecast
 from veil.errors import StorageUnavailable
-from veil.members_chain.files import ChainFiles
-from veil.members_chain.watch.disk import DAY_S, disk_forecast
-from veil.monitoring import metrics
-from veil.store.journal import Journal
+from veil.model.store.journal import Journal
 
 CHECK_S = 30.0
 """The time between two checks. Each is one synchronous write."""

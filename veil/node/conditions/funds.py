@@ -1,8 +1,8 @@
 """Checks that the operator's account can pay for the transactions by which the node publishes its address and placements."""
 
-from veil.chain.endpoints.failover import Endpoints
-from veil.monitoring import metrics
-from veil.types import Address, Clock
+from veil.base.monitoring import metrics
+from veil.base.types import Address, Clock
+from veil.cluster.chain.endpoints.failover import Endpoints
 
 PERIOD_S = 15.0
 FUNDED_S = 600.0

@@ -2,11 +2,11 @@
 
 import os
 
-from veil.agent.volumes.guest_disk import GuestDisk
-from veil.agent.warnings import InstanceWarnings
+from veil.host.agent.volumes.guest_disk import GuestDisk
+from veil.host.agent.warnings import InstanceWarnings
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.ports import Runtime
 from veil.node.conditions.health import ConditionVerdict
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.ports import Runtime
 
 NAMED_MAX = 5
 

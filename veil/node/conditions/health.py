@@ -4,10 +4,10 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.manifest.values.conditions import conditions_of, new_condition
-from veil.store.objects import ObjectStore
-from veil.types import Obj
+from veil.model.manifest.values.conditions import conditions_of, new_condition
+from veil.model.store.objects import ObjectStore
 
 STARTING = "Starting"
 """The reason of each condition from the node's start until it has been looked at."""

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Sequence
 
-from veil.mesh.ports import Reach
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import Reach
 from veil.node.conditions.health import ConditionVerdict
-from veil.types import PeerId
 
 
 def judge_reachability(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:

@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Mapping
 
-from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_GO_ON
+from veil.model.manifest.values.standstill import BLOCKS_COME, WORKLOADS_GO_ON
 from veil.node.conditions.health import ConditionVerdict
 
 log = logging.getLogger(__name__)

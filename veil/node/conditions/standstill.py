@@ -1,8 +1,8 @@
 """The node judges by itself whether its chain stands, and says in one condition what that means for workloads.
 
 On the members' chain it asks this machine's chain service, and on any other chain the RPC endpoint
-(:mod:`veil.chain.missing_blocks`). No other member's word counts. A small member has no copy of the members' chain, and goes by
-a majority of the seats.
+(:mod:`veil.cluster.chain.missing_blocks`). No other member's word counts. A small member has no copy of the members' chain, and
+goes by a majority of the seats.
 """
 
 import asyncio
@@ -11,21 +11,21 @@ import math
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.chain.missing_blocks import MissingBlocks
-from veil.chain.standstill import Standstill
-from veil.channel.authority import organisation_seats, standby_majority
+from veil.base.types import Address, Clock, Obj, PeerId
+from veil.cluster.chain.missing_blocks import MissingBlocks
+from veil.cluster.chain.standstill import Standstill
+from veil.cluster.channel.authority import organisation_seats, standby_majority
+from veil.cluster.light_client.client import LightClient
+from veil.cluster.light_client.majority import SeatMajority
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.status import chain_status
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import ChainUnavailable, VeilError
-from veil.light_client.client import LightClient
-from veil.light_client.majority import SeatMajority
-from veil.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
-from veil.members_chain.files import ChainFiles
-from veil.members_chain.status import chain_status
-from veil.mesh.ports import Mesh, PeerState
+from veil.model.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
+from veil.model.store.projection import Projection
+from veil.model.store.rows import NodeRow
+from veil.model.wire.policy import has_standby_channel, names_channel
 from veil.node.conditions.health import ConditionVerdict
-from veil.store.projection import Projection
-from veil.store.rows import NodeRow
-from veil.types import Address, Clock, Obj, PeerId
-from veil.wire.policy import has_standby_channel, names_channel
 
 log = logging.getLogger(__name__)
 

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable
 
-from veil.monitoring import metrics
+from veil.base.monitoring import metrics
+from veil.base.types import Clock, Epoch, Obj
+from veil.model.store.journal.rounds import Rounds
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.policy import DAY_S, ClusterPolicy
 from veil.node.conditions.health import ConditionVerdict
-from veil.placement.ports import EpochParts
-from veil.placement.promises import DecisionLimit, nearest_limit
-from veil.store.journal.rounds import Rounds
-from veil.types import Clock, Epoch, Obj
-from veil.wire.nodes import KeyEpoch
-from veil.wire.policy import DAY_S, ClusterPolicy
+from veil.secrecy.placement.ports import EpochParts
+from veil.secrecy.placement.promises import DecisionLimit, nearest_limit
 
 WARN_PART = 0.8
 """When this part of an epoch's decisions is used, it is time to rotate the keys.

@@ -9,12 +9,12 @@ import os
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
-from veil.durable import replace_file, sync_folder
+from veil.base.durable import replace_file, sync_folder
+from veil.base.types import Epoch
 from veil.errors import ConfigInvalid, StorageUnavailable, WireInvalid
-from veil.types import Epoch
-from veil.wire.codec import Message, decode, encode
-from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
-from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, MembershipTerms, StandingConsent
+from veil.model.wire.codec import Message, decode, encode
+from veil.model.wire.peers.consents import AcceptedEpoch, OperatorConsent
+from veil.model.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, MembershipTerms, StandingConsent
 
 FOLDER = "consents"
 

@@ -9,9 +9,9 @@ import asyncio
 import logging
 
 from veil.errors import ClassUnreachable, Unavailable
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.evaluation.installed import EvaluatorMissing
 from veil.node.conditions.health import ConditionVerdict
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.evaluation.installed import EvaluatorMissing
 
 log = logging.getLogger(__name__)
 

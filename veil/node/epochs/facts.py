@@ -2,13 +2,13 @@
 
 from functools import partial
 
-from veil.objects.sealing import EpochKeys
-from veil.placement.ports import EpochParts
-from veil.placement.promises import nearest_limit, organisation_in, organisations_to_decrypt
-from veil.store.projection import Projection
-from veil.types import Epoch, Obj, PeerId
-from veil.wire.dealers import origin_fields
-from veil.wire.policy import ClusterPolicy
+from veil.base.types import Epoch, Obj, PeerId
+from veil.model.store.projection import Projection
+from veil.model.wire.dealers import origin_fields
+from veil.model.wire.policy import ClusterPolicy
+from veil.secrecy.objects.sealing import EpochKeys
+from veil.secrecy.placement.ports import EpochParts
+from veil.secrecy.placement.promises import nearest_limit, organisation_in, organisations_to_decrypt
 
 
 def epoch_facts(parts: EpochParts | None, projection: Projection, policy: ClusterPolicy) -> Obj:

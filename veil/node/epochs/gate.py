@@ -26,20 +26,20 @@ from itertools import chain
 
 from msgspec.structs import replace
 
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Digest, PeerId
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import NotFound, Unavailable, Untrusted, VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh, PeerState
+from veil.model.store.projection import Projection
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.dealers import check_dealers, decode_epoch
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.consents import CONSENTS_MAX, AcceptedEpoch, ConsentsAnswer, ConsentsQuestion, EpochConsent
+from veil.model.wire.signed import Signed, open_signed, sign
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.quorum import hands_over, has_consent
-from veil.placement.promises import organisation_in, organisations_to_decrypt
-from veil.store.projection import Projection
-from veil.store.rows import EpochRow
-from veil.types import Digest, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.dealers import check_dealers, decode_epoch
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.consents import CONSENTS_MAX, AcceptedEpoch, ConsentsAnswer, ConsentsQuestion, EpochConsent
-from veil.wire.signed import Signed, open_signed, sign
+from veil.secrecy.placement.promises import organisation_in, organisations_to_decrypt
 
 log = logging.getLogger(__name__)
 

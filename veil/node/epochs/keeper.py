@@ -1,7 +1,7 @@
 """A node works with the active key epoch, with the next one as soon as it is announced, and with the last one for a while.
 
-The chain says which epoch is active (:meth:`veil.store.projection.Projection.active_epoch`). A newer one is loaded while the
-active one still works, so that nothing has to be fetched or started in the moment in which it takes over; the one before
+The chain says which epoch is active (:meth:`veil.model.store.projection.Projection.active_epoch`). A newer one is loaded while
+the active one still works, so that nothing has to be fetched or started in the moment in which it takes over; the one before
 stays for OVERLAP_S, because rounds and key requests that were begun in it are still under way. There are never more than two
 evaluators: the next epoch is loaded once the last one's has ended.
 
@@ -16,15 +16,15 @@ import asyncio
 import logging
 from collections.abc import Callable
 
+from veil.base.processes.memory import give_back
+from veil.base.types import Digest
 from veil.errors import VeilError
+from veil.model.store.projection import Projection
+from veil.model.store.rows import EpochRow
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.loading import EpochLoader, LoadedEpoch
-from veil.placement.ports import EpochParts
-from veil.processes.memory import give_back
-from veil.store.projection import Projection
-from veil.store.rows import EpochRow
-from veil.types import Digest
+from veil.secrecy.placement.ports import EpochParts
 
 log = logging.getLogger(__name__)
 

@@ -11,30 +11,30 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from veil.ceremony.publication import material_digests, material_of
-from veil.ceremony.sealing_keys import SealingKeys
+from veil.base.identity import Identity
+from veil.base.types import ClusterId, Digest, Epoch, Secret
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import ConfigInvalid, FheUnavailable, NotFound, StorageUnavailable, Unavailable, Untrusted, WireInvalid
-from veil.fhe.decryption.combiner import ThresholdCombiner
-from veil.fhe.decryption.decryptor import ThresholdDecryptor
-from veil.fhe.encoding import parse_encoding
-from veil.fhe.encryption import publickey
-from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.material import EpochMaterial
-from veil.fhe.ports import EngineChoice
-from veil.identity import Identity
-from veil.mesh.ports import Mesh
+from veil.model.store.journal import Journal
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import sha256
+from veil.model.wire.dealers import check_dealers, decode_epoch
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.evaluating import NOT_IN_COMMITTEE, MemberEvaluator
 from veil.node.epochs.share_opening import open_share
 from veil.node.epochs.share_ownership import ShareClaims, ShareOwner
-from veil.placement.ports import EpochParts
-from veil.store.journal import Journal
-from veil.store.rows import EpochRow
-from veil.types import ClusterId, Digest, Epoch, Secret
-from veil.wire.codec import sha256
-from veil.wire.dealers import check_dealers, decode_epoch
-from veil.wire.nodes import KeyEpoch
+from veil.secrecy.ceremony.publication import material_digests, material_of
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
+from veil.secrecy.fhe.decryption.combiner import ThresholdCombiner
+from veil.secrecy.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.secrecy.fhe.encoding import parse_encoding
+from veil.secrecy.fhe.encryption import publickey
+from veil.secrecy.fhe.encryptor import PublicKeyEncryptor
+from veil.secrecy.fhe.evaluation.evaluator import ChildEvaluator
+from veil.secrecy.fhe.material import EpochMaterial
+from veil.secrecy.fhe.ports import EngineChoice
+from veil.secrecy.placement.ports import EpochParts
 
 log = logging.getLogger(__name__)
 

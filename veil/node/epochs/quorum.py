@@ -2,9 +2,9 @@
 
 from collections.abc import Collection, Iterable
 
-from veil.placement.promises import OrganisationOf
-from veil.types import PeerId
-from veil.wire.nodes import KeyEpoch
+from veil.base.types import PeerId
+from veil.model.wire.nodes import KeyEpoch
+from veil.secrecy.placement.promises import OrganisationOf
 
 
 def hands_over(trusted: KeyEpoch, consenting: Collection[PeerId], organisation_of: OrganisationOf) -> bool:

@@ -9,13 +9,13 @@ The share goes with the keys: a disk that is read later then opens nothing of th
 
 import logging
 
-from veil.ceremony.publication import blobs_of
+from veil.base.types import Clock, Digest
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import DigestMismatch, NotFound, WireInvalid
-from veil.mesh.blobs import BlobStore
-from veil.store.journal import StoredShares
-from veil.store.projection import Projection
-from veil.types import Clock, Digest
-from veil.wire.dealers import decode_epoch
+from veil.model.store.journal import StoredShares
+from veil.model.store.projection import Projection
+from veil.model.wire.dealers import decode_epoch
+from veil.secrecy.ceremony.publication import blobs_of
 
 log = logging.getLogger(__name__)
 

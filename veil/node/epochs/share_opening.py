@@ -6,16 +6,16 @@ joint epoch seal one piece each, and only to the one-time key.
 
 from contextlib import suppress
 
-from veil.ceremony.sealing_keys import SealingKeys
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Epoch, Secret
 from veil.errors import CiphertextInvalid, StorageUnavailable, Untrusted, WireInvalid
-from veil.fhe.decryption.keyshare import from_pieces
-from veil.fhe.encryption.vectors import KeyName
-from veil.identity import Identity, peer_id_text
+from veil.model.wire.codec import decode
+from veil.model.wire.dealers import ShareBoxes, dealers_of
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.conditions.health import ConditionVerdict
-from veil.types import Epoch, Secret
-from veil.wire.codec import decode
-from veil.wire.dealers import ShareBoxes, dealers_of
-from veil.wire.nodes import KeyEpoch
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
+from veil.secrecy.fhe.decryption.keyshare import from_pieces
+from veil.secrecy.fhe.encryption.vectors import KeyName
 
 
 def open_share(

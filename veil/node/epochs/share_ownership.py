@@ -12,10 +12,10 @@ This binds an honest node to its own past. It does not see a journal that was ro
 from collections.abc import Callable
 from enum import Enum, auto
 
-from veil.identity import Identity
-from veil.store.projection import Projection
-from veil.types import Epoch
-from veil.wire.nodes import JOURNALS_MAX
+from veil.base.identity import Identity
+from veil.base.types import Epoch
+from veil.model.store.projection import Projection
+from veil.model.wire.nodes import JOURNALS_MAX
 
 
 class ShareOwner(Enum):

@@ -1,4 +1,4 @@
-"""Deletes the one-time keys that open a key share (:mod:`veil.ceremony.sealing_keys`), once the node has no use for them.
+"""Deletes the one-time keys that open a key share (:mod:`veil.secrecy.ceremony.sealing_keys`), once the node has no use for them.
 
 The loader of an epoch deletes the key as soon as the share is in the journal. This module covers two other cases: a crash between
 these two steps, and an epoch in which this node will never open a share. In the second case it first waits for KEPT_S, because
@@ -7,15 +7,15 @@ the chain can revert an epoch, and a deleted key is lost for good.
 
 import logging
 
-from veil.ceremony.sealing_keys import SealingKeys
+from veil.base.types import Clock, Epoch, PeerId
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import DigestMismatch, NotFound, WireInvalid
-from veil.mesh.blobs import BlobStore
+from veil.model.store.journal import StoredShares
+from veil.model.store.projection import Projection
+from veil.model.wire.dealers import decode_epoch
 from veil.node.epochs.retired import KEPT_S
 from veil.node.epochs.share_ownership import ShareClaims, ShareOwner
-from veil.store.journal import StoredShares
-from veil.store.projection import Projection
-from veil.types import Clock, Epoch, PeerId
-from veil.wire.dealers import decode_epoch
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 log = logging.getLogger(__name__)
 

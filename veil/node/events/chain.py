@@ -7,7 +7,8 @@ what happened meanwhile, as far back as such notes are kept.
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from veil.chain.ports import (
+from veil.base.types import Address, Clock, Obj, PeerId
+from veil.cluster.chain.ports import (
     BlockEvents,
     ChainEvent,
     DisputeClosed,
@@ -18,15 +19,14 @@ from veil.chain.ports import (
     ImageRootChanged,
     PolicyChanged,
 )
-from veil.chain.records import DisputeStatus
+from veil.cluster.chain.records import DisputeStatus
 from veil.node.events.nodes import NAMESPACE
 from veil.node.instances.events import TTL_S, InstanceEvents
-from veil.objects.agreed import POLICY_NAME
-from veil.objects.assemble import API_VERSION
-from veil.types import Address, Clock, Obj, PeerId
+from veil.secrecy.objects.agreed import POLICY_NAME
+from veil.secrecy.objects.assemble import API_VERSION
 
 MINED = "mined"
-""":class:`veil.chain.client.RegistryChain` reports this for a successful transaction, and an error's name for any other."""
+""":class:`.chain.client.RegistryChain` reports this for a successful transaction, and an error's name for any other."""
 
 
 class ChainEventText(NamedTuple):

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from veil.base.types import Obj
+from veil.model.store.objects import ObjectStore
 from veil.node.instances.events import InstanceEvents
-from veil.store.objects import ObjectStore
-from veil.types import Obj
 
 NAMESPACE = "default"
 """Kubernetes keeps the events of objects without a namespace here."""

@@ -9,12 +9,12 @@ import logging
 from collections import Counter
 from collections.abc import Callable
 
+from veil.base.types import Clock, Obj, ObjectId, PeerId
 from veil.errors import StorageUnavailable
-from veil.placement.ports import ClusterView
-from veil.placement.promises import organisation_in
-from veil.store.journal.counters import Counters
-from veil.store.projection import Projection
-from veil.types import Clock, Obj, ObjectId, PeerId
+from veil.model.store.journal.counters import Counters
+from veil.model.store.projection import Projection
+from veil.secrecy.placement.ports import ClusterView
+from veil.secrecy.placement.promises import organisation_in
 
 log = logging.getLogger(__name__)
 

@@ -18,9 +18,9 @@ from pathlib import Path
 
 import msgspec
 
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.types import NOTHING, Figures, Secret
 from veil.errors import ConfigInvalid
-from veil.types import NOTHING, Figures, Secret
 
 log = logging.getLogger(__name__)
 

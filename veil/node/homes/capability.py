@@ -3,7 +3,9 @@
 from collections.abc import Mapping
 from functools import partial
 
-from veil.mesh.ports import Handler
+from veil.base.types import Clock, NamespaceId
+from veil.cluster.mesh.ports import Handler
+from veil.model.wire.objects import namespace_id
 from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.further import FurtherHomes
@@ -14,8 +16,6 @@ from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.later_parts import Duty
 from veil.node.peers.services import PERIOD_S
-from veil.types import Clock, NamespaceId
-from veil.wire.objects import namespace_id
 
 SYNC_S = 10.0
 LISTENING_S = 2.0

@@ -4,11 +4,11 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from veil.mesh.ports import Handler, Mesh, PeerState
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import Handler, Mesh, PeerState
 from veil.node.peers.reachability import ASK_DEADLINE_S
-from veil.placement.gate.claims import needs_endorsements
-from veil.placement.local import Local
-from veil.types import PeerId
+from veil.secrecy.placement.gate.claims import needs_endorsements
+from veil.secrecy.placement.local import Local
 
 
 class ShareHolders(NamedTuple):

@@ -10,13 +10,13 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from veil.base.identity import peer_id_text
+from veil.base.types import Clock, NamespaceId, PeerId
 from veil.errors import VeilError
-from veil.identity import peer_id_text
+from veil.model.wire.codec import encode
+from veil.model.wire.peers.services import NAMES_DEPOSIT, NamesDeposit
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.shared_box import lock_box
-from veil.types import Clock, NamespaceId, PeerId
-from veil.wire.codec import encode
-from veil.wire.peers.services import NAMES_DEPOSIT, NamesDeposit
 
 log = logging.getLogger(__name__)
 

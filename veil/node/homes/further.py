@@ -7,14 +7,14 @@ is left out: it stands where Secrets are easily stolen, and is often away.
 import logging
 from collections.abc import Callable
 
-from veil.access.access import Access
-from veil.chain.ports import Registry
-from veil.homes.automatic import has_automatic_homes
-from veil.mesh.ports import Mesh
+from veil.base.types import NamespaceId, PeerId
+from veil.cluster.chain.ports import Registry
+from veil.cluster.mesh.ports import Mesh
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.objects import KINDS, namespace_id, object_id
 from veil.node.homes.committee import alive_among
-from veil.store.objects import ObjectStore
-from veil.types import NamespaceId, PeerId
-from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.secrecy.access.access import Access
+from veil.secrecy.homes.automatic import has_automatic_homes
 
 log = logging.getLogger(__name__)
 

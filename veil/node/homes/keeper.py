@@ -9,22 +9,22 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.types import Clock, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.cluster.mesh.ports import Handler, Mesh
 from veil.errors import Forbidden, Unavailable, WireInvalid
-from veil.mesh.ports import Handler, Mesh
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.objects import KINDS
+from veil.model.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, HeldReplica, NamesDeposit, StandbyAnswer, StandbyQuestion
+from veil.model.wire.peers.status import StatusRecord
+from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import alive_among
 from veil.node.instances.holders import wanted_among
 from veil.node.peers.services import PERIOD_S
 from veil.node.view import NodeView
-from veil.placement.holder import Holder
-from veil.placement.rules.eligibility import find_workload
-from veil.store.projection import Projection
-from veil.types import Clock, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import KINDS
-from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, HeldReplica, NamesDeposit, StandbyAnswer, StandbyQuestion
-from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import Renew
+from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.rules.eligibility import find_workload
 
 FOLDER = "standby-names"
 

@@ -1,6 +1,6 @@
 """A new home node gets the keys of older workloads from the other home nodes, and keeps them on its disk.
 
-Other objects are sealed again for it (:mod:`veil.objects.resealing`). For a workload that would be a rollout.
+Other objects are sealed again for it (:mod:`veil.secrecy.objects.resealing`). For a workload that would be a rollout.
 """
 
 import asyncio
@@ -8,14 +8,14 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.identity import Identity, seal
+from veil.base.types import Digest, NamespaceId, Secret, namespace_of
 from veil.errors import VeilError
-from veil.identity import Identity, seal
-from veil.objects.contents import Contents
-from veil.store.envelopes import envelope_of
-from veil.store.projection import Projection
-from veil.types import Digest, NamespaceId, Secret, namespace_of
-from veil.wire.objects import KINDS, Envelope
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import KINDS, Envelope
+from veil.secrecy.objects.contents import Contents
 
 log = logging.getLogger(__name__)
 

@@ -8,14 +8,14 @@ from typing import NamedTuple, TypeVar
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
+from veil.base.types import PeerId
 from veil.errors import VeilError
-from veil.fhe.sharing import join_secret, split_secret
+from veil.model.wire.codec import Message, decode
+from veil.model.wire.peers.services import NamesDeposit
+from veil.model.wire.peers.updates import KeysDeposit
+from veil.model.wire.sealed import new_content_key, pad, unpad
 from veil.node.homes.committee import ShareHolders
-from veil.types import PeerId
-from veil.wire.codec import Message, decode
-from veil.wire.peers.services import NamesDeposit
-from veil.wire.peers.updates import KeysDeposit
-from veil.wire.sealed import new_content_key, pad, unpad
+from veil.secrecy.fhe.sharing import join_secret, split_secret
 
 M = TypeVar("M", bound=Message)
 

@@ -8,15 +8,15 @@ import logging
 from collections import Counter
 from collections.abc import Callable
 
+from veil.base.identity import peer_id_text
+from veil.base.types import NamespaceId, PeerId
 from veil.errors import VeilError
-from veil.identity import peer_id_text
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.peers.services import STANDBY_NAMES, StandbyAnswer, StandbyNames, StandbyQuestion
+from veil.model.wire.peers.status import StatusRecord
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
 from veil.node.peers.standby_names import CommitteeView
-from veil.types import NamespaceId, PeerId
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.peers.services import STANDBY_NAMES, StandbyAnswer, StandbyNames, StandbyQuestion
-from veil.wire.peers.status import StatusRecord
 
 log = logging.getLogger(__name__)
 

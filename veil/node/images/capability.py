@@ -3,17 +3,17 @@
 import asyncio
 from collections.abc import Mapping
 
-from veil.mesh.ports import Handler
+from veil.base.types import NamespaceId, PeerId, namespace_of
+from veil.cluster.mesh.ports import Handler
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.images.namespace_images import NamespaceImages
+from veil.host.runtime.images.reference import ImageReference
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
+from veil.model.wire.objects import namespace_id
 from veil.node.images.fetching import HomeSource
 from veil.node.parts.capability import Capability, CoreParts
-from veil.placement.rules.eligibility import find_workload
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.images.namespace_images import NamespaceImages
-from veil.runtime.images.reference import ImageReference
-from veil.types import NamespaceId, PeerId, namespace_of
-from veil.wire.codec import decode, encode
-from veil.wire.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
-from veil.wire.objects import namespace_id
+from veil.secrecy.placement.rules.eligibility import find_workload
 
 
 class ImagesCapability(Capability):

@@ -7,14 +7,14 @@ carries in about a second.
 import logging
 from collections.abc import AsyncIterator, Sequence
 
-from veil.concurrency.retries import retrying
+from veil.base.concurrency.retries import retrying
+from veil.base.types import Clock, PeerId
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import DigestMismatch, ImageUnavailable, VeilError
-from veil.mesh.ports import Mesh, PeerState
-from veil.runtime.images.oci import MAX_MANIFEST_BYTES, Descriptor, sha256
-from veil.runtime.images.reference import ImageReference
-from veil.types import Clock, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
+from veil.host.runtime.images.oci import MAX_MANIFEST_BYTES, Descriptor, sha256
+from veil.host.runtime.images.reference import ImageReference
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
 
 log = logging.getLogger(__name__)
 
@@ -33,7 +33,7 @@ class _NoAnswer(Exception):
 
 
 class HomeSource:
-    """Implements :class:`veil.runtime.images.oci.ImageSource` for an image that comes from its namespace's home nodes."""
+    """Implements :class:`veil.host.runtime.images.oci.ImageSource` for an image that comes from its namespace's home nodes."""
 
     def __init__(self, mesh: Mesh, homes: Sequence[PeerId], reference: ImageReference, clock: Clock) -> None:
         self._mesh = mesh

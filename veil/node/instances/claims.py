@@ -6,20 +6,20 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from veil.agent.status import WAITING_FOR_CLAIM
-from veil.agent.volumes.data_directories import KeptData
-from veil.agent.volumes.directories import ClaimDirectory
-from veil.manifest.kubernetes.volume_claims import KIND, ONE_POD
-from veil.store.deleted_claims import deleted_claim, deleted_claims
-from veil.store.envelopes import envelope_of
-from veil.store.journal import Binding
-from veil.store.projection import Projection
-from veil.types import ReplicaKey
-from veil.wire.aliases import is_alias, public_name_in
-from veil.wire.claims import ClaimAddress, address_in, claim_name, home_name
-from veil.wire.objects import KINDS, Envelope, object_id
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import NOT_FETCHED, same_place
+from veil.base.types import ReplicaKey
+from veil.host.agent.status import WAITING_FOR_CLAIM
+from veil.host.agent.volumes.data_directories import KeptData
+from veil.host.agent.volumes.directories import ClaimDirectory
+from veil.model.manifest.kubernetes.volume_claims import KIND, ONE_POD
+from veil.model.store.deleted_claims import deleted_claim, deleted_claims
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.journal import Binding
+from veil.model.store.projection import Projection
+from veil.model.wire.aliases import is_alias, public_name_in
+from veil.model.wire.claims import ClaimAddress, address_in, claim_name, home_name
+from veil.model.wire.objects import KINDS, Envelope, object_id
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import NOT_FETCHED, same_place
 
 _CLAIM = KINDS["PersistentVolumeClaim"]
 

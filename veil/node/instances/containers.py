@@ -2,9 +2,9 @@
 
 from ipaddress import IPv4Address
 
-from veil.types import Obj, rfc3339
-from veil.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
-from veil.wire.placement.rounds import InstanceStatus
+from veil.base.types import Obj, rfc3339
+from veil.model.wire.peers.containers import OOM_KILLED, ContainerEnd, ContainerReport
+from veil.model.wire.placement.rounds import InstanceStatus
 
 
 def carry_over_containers(containers: list[Obj], status: InstanceStatus) -> list[Obj]:

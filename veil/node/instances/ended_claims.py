@@ -4,14 +4,14 @@ A claim ends when its node reports that the replica has stopped, or when a later
 record in the store, which only this node has and the API does not show.
 """
 
-from veil.manifest.schemas import API_VERSION
-from veil.placement.log.leaves import hash_of
-from veil.store.envelopes import envelope_of
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Obj, ObjectId
-from veil.wire.objects import KINDS
-from veil.wire.placement.rounds import Leaf
+from veil.base.types import Obj, ObjectId
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import KINDS
+from veil.model.wire.placement.rounds import Leaf
+from veil.secrecy.placement.log.leaves import hash_of
 
 KIND = "EndedClaims"
 

@@ -4,11 +4,11 @@ Events are for people, and no logic depends on them. They come from changes of t
 two renewals has none. Their number is limited for each Instance and in total, and they expire after an hour.
 """
 
+from veil.base.types import Clock, Obj, metadata_of, rfc3339
+from veil.model.rollout.names import LABEL_WORKLOAD
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.peers.containers import OOM_KILLED
 from veil.node.instances.containers import memory_kills
-from veil.rollout.names import LABEL_WORKLOAD
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, metadata_of, rfc3339
-from veil.wire.peers.containers import OOM_KILLED
 
 PER_INSTANCE_MAX = 16
 """How many events one Instance keeps. The oldest goes first. One that repeats raises its count instead."""

@@ -1,32 +1,32 @@
 """A home node finds the *former holders*: nodes that the gate admits for a replica which has gone, or which had to go.
 
-Such a node need not report the end. So the home node makes the controller's plan (:mod:`veil.rollout.plan`) from its Instances.
-A replica that the plan removes has some time to begin stopping, and then its grace period. That verdict lapses if the plan wants
-the replica again, because the coordinator may have been away. Only :mod:`veil.node.instances.ended_claims` are final.
+Such a node need not report the end. So the home node makes the controller's plan (:mod:`veil.model.rollout.plan`) from its
+Instances. A replica that the plan removes has some time to begin stopping, and then its grace period. That verdict lapses if the
+plan wants the replica again, because the coordinator may have been away. Only :mod:`veil.node.instances.ended_claims` are final.
 """
 
 import sys
 from collections.abc import Callable, Collection, Container, Mapping
 from dataclasses import replace
 
-from veil.bounded_dict import BoundedDict
-from veil.kube_rules.selectors import dig
-from veil.manifest.kubernetes.task_pools import is_task
+from veil.base.bounded_dict import BoundedDict
+from veil.base.types import Clock, Obj, ObjectId, ReplicaKey
+from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.rollout.instance import desired_and_observed, desired_of, observed_of
+from veil.model.rollout.names import instance_name
+from veil.model.rollout.plan import next_step
+from veil.model.rollout.state import TERMINATING, Desired, Observed
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.holders import Holders, leaf_name
 from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of, placed_instances
-from veil.objects import revisions
-from veil.placement.holder import Holder
-from veil.placement.log.bindings import rank_of
-from veil.rollout.instance import desired_and_observed, desired_of, observed_of
-from veil.rollout.names import instance_name
-from veil.rollout.plan import next_step
-from veil.rollout.state import TERMINATING, Desired, Observed
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, ObjectId, ReplicaKey
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.objects import revisions
+from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.log.bindings import rank_of
 
 PATIENCE_LEASES = 3
 """For how many leases a replica may run on after the plan has removed it: a new coordinator first listens for one."""

@@ -1,6 +1,6 @@
 """Lists the holders that the gate has admitted, for all parts of a home node that give something to a replica's node.
 
-The *gate* checks a node's proof that it holds a replica (:mod:`veil.placement.gate.holders`).
+The *gate* checks a node's proof that it holds a replica (:mod:`veil.secrecy.placement.gate.holders`).
 
 An Instance's status also names a node, but only for people: it outlasts a restart, and a viewer copies it from a home node.
 """
@@ -10,15 +10,15 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypeVar
 
+from veil.base.types import NamespaceId, Obj, ObjectId, PeerId, ReplicaKey
 from veil.errors import NotFound
-from veil.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.rollout.instance import observed_of
+from veil.model.rollout.surplus import counted
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.location import leaf_of, replica_of
-from veil.placement.holder import Holder
-from veil.placement.log.leaves import hash_of
-from veil.rollout.instance import observed_of
-from veil.rollout.surplus import counted
-from veil.types import NamespaceId, Obj, ObjectId, PeerId, ReplicaKey
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.log.leaves import hash_of
 
 POLL_S = 0.1
 

@@ -1,9 +1,9 @@
 """Reads from an Instance's object which replica it is and where it is shown to run. That gives the node no rights."""
 
+from veil.base.identity import parse_peer_id
+from veil.base.types import Generation, Obj, PeerId, ReplicaKey, metadata_of
 from veil.errors import NotFound
-from veil.identity import parse_peer_id
-from veil.types import Generation, Obj, PeerId, ReplicaKey, metadata_of
-from veil.wire.objects import object_id
+from veil.model.wire.objects import object_id
 
 
 def replica_of(instance: Obj) -> ReplicaKey:

@@ -6,9 +6,9 @@ Home nodes know who is ready. Another node knows only whether they have answered
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from veil.manifest.network.service_faults import ServiceFault
-from veil.manifest.values.conditions import StatusCondition, new_condition
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.network.service_faults import ServiceFault
+from veil.model.manifest.values.conditions import StatusCondition, new_condition
 
 REACHABLE = "Reachable"
 ENTRANCE = "EntranceOpen"

@@ -5,12 +5,12 @@ coordinator gives a node up after one lease, when the containers may still run. 
 node waits for the *fencing time*, after which a node that is cut off has stopped the containers itself.
 """
 
-from veil.agent.plan.spec import GRACE_DEFAULT_S
-from veil.manifest.steering import has_data
-from veil.placement import reasons
-from veil.placement.winner.fencing import FENCE_LEASES
-from veil.types import Obj
-from veil.wire.placement.rounds import InstanceStatus
+from veil.base.types import Obj
+from veil.host.agent.plan.spec import GRACE_DEFAULT_S
+from veil.model.manifest.steering import has_data
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.secrecy.placement import reasons
+from veil.secrecy.placement.winner.fencing import FENCE_LEASES
 
 UNDOUBTED_MAX_S = 600.0
 """How much longer a node may be silent if no coordinator misses it: the home node itself may be cut off."""

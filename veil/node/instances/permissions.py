@@ -9,17 +9,17 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from veil.manifest.machine_needs import needs_of
-from veil.placement import reasons
-from veil.placement.ports import ClusterView
-from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import eligible_nodes, find_workload
-from veil.types import GIVEN, Obj, ReplicaKey, namespace_object_id, namespace_of
-from veil.wire.needs import MachineNeeds
-from veil.wire.objects import KINDS, Envelope
-from veil.wire.offers import LEAVE_LABEL, NodeOffers
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import is_at
+from veil.base.types import GIVEN, Obj, ReplicaKey, namespace_object_id, namespace_of
+from veil.model.manifest.machine_needs import needs_of
+from veil.model.wire.needs import MachineNeeds
+from veil.model.wire.objects import KINDS, Envelope
+from veil.model.wire.offers import LEAVE_LABEL, NodeOffers
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import is_at
+from veil.secrecy.placement import reasons
+from veil.secrecy.placement.ports import ClusterView
+from veil.secrecy.placement.rules.company import strangers_of
+from veil.secrecy.placement.rules.eligibility import eligible_nodes, find_workload
 
 LIKE_FULL = (reasons.NO_NODE_FITS, reasons.CAPACITY_SHORT, reasons.DATA_STAYS, reasons.NO_ROOM_FOR_GROUP, reasons.NO_PLACE_APART)
 """The reasons that a coordinator gives alike for full nodes and for nodes that forbid the replica."""

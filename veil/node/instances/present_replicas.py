@@ -1,21 +1,21 @@
-"""Keeps a namespace's owner out of the replicas that an earlier namespace of its name has left (:mod:`veil.store.name_reuse`).
+"""Keeps a namespace's owner out of the replicas that an earlier namespace of its name has left (:mod:`.store.name_reuse`).
 
 Such a replica may still be ending, with its Secrets, its data and its log.
 """
 
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 
-from veil.agent.machine.use import Used
-from veil.agent.ports import InstanceRunner, UseMeter
+from veil.base.types import LogOptions, Obj, ObjectId, ReplicaKey
 from veil.errors import NotFound
-from veil.runtime.ports import ExecSession
-from veil.types import LogOptions, Obj, ObjectId, ReplicaKey
-from veil.wire.peers.containers import ContainerReport
-from veil.wire.peers.status import StatusDetails
+from veil.host.agent.machine.use import Used
+from veil.host.agent.ports import InstanceRunner, UseMeter
+from veil.host.runtime.ports import ExecSession
+from veil.model.wire.peers.containers import ContainerReport
+from veil.model.wire.peers.status import StatusDetails
 
 
 class PresentReplicas:
-    """Implements SessionSource and UseMeter (:mod:`veil.agent.ports`) without the replicas of a name's earlier namespaces."""
+    """Implements SessionSource and UseMeter (:mod:`.agent.ports`) without the replicas of a name's earlier namespaces."""
 
     def __init__(self, agent: InstanceRunner, meter: UseMeter, is_outlived: Callable[[ObjectId], bool]) -> None:
         self._agent = agent
@@ -30,7 +30,7 @@ class PresentReplicas:
         return StatusDetails() if self._is_outlived(key.object_id) else self._agent.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""
+        """Returns what :meth:`veil.host.agent.ports.InstanceRunner.words` does."""
         return {key: details for key, details in self._agent.words().items() if not self._is_outlived(key.object_id)}
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:

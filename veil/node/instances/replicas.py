@@ -10,28 +10,28 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from typing import Any
 
-from veil.access.departed import owner_has_departed
-from veil.agent.plan.builds import by_digest
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.references import in_place
+from veil.base.types import Generation, Obj, ObjectId, ReplicaKey, Shard, metadata_of
 from veil.errors import WireInvalid
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.manifest.pod_labels import with_given_labels
-from veil.manifest.steering import has_data
+from veil.host.agent.plan.builds import by_digest
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.references import in_place
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.pod_labels import with_given_labels
+from veil.model.manifest.steering import has_data
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.journal import Binding
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode
+from veil.model.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources
+from veil.model.wire.steering import Steering
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, replicas_waiting_for_claims
-from veil.objects.names.containers import by_name
-from veil.placement.ports import WantedReplica
-from veil.placement.rules.ranking import shard_of
-from veil.placement.winner.fencing import Permit
-from veil.store.envelopes import envelope_of
-from veil.store.journal import Binding
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard, metadata_of
-from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources
-from veil.wire.steering import Steering
+from veil.secrecy.access.departed import owner_has_departed
+from veil.secrecy.objects.names.containers import by_name
+from veil.secrecy.placement.ports import WantedReplica
+from veil.secrecy.placement.rules.ranking import shard_of
+from veil.secrecy.placement.winner.fencing import Permit
 
 Coordinates = Callable[[ObjectId], bool]
 """True if this node coordinates an object's shard right now."""

@@ -13,14 +13,31 @@ from typing import Literal
 
 from msgspec.structs import replace
 
-from veil.access.departed import owner_has_departed
-from veil.bounded_dict import BoundedDict
-from veil.identity import peer_id_text
-from veil.manifest.ending import WorkOutcome
-from veil.manifest.kubernetes.once import is_once
-from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.manifest.values.conditions import StatusCondition, new_condition
+from veil.base.bounded_dict import BoundedDict
+from veil.base.identity import peer_id_text
+from veil.base.types import Clock, Digest, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
+from veil.model.manifest.ending import WorkOutcome
+from veil.model.manifest.kubernetes.once import is_once
+from veil.model.manifest.kubernetes.pods import is_bare
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.values.conditions import StatusCondition, new_condition
+from veil.model.rollout.instance import desired_of, new_instance, observed_of, settles_s
+from veil.model.rollout.names import instance_name
+from veil.model.rollout.pod_identity import SINGLE_POD, changed, changes_after_report, is_of_once
+from veil.model.rollout.state import TERMINATING
+from veil.model.rollout.status import departed_status, withheld_status, workload_status
+from veil.model.rollout.surplus import surplus_of
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.names import find_stored, object_of
+from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.store.projection import Projection
+from veil.model.store.rows import ObjectRow
+from veil.model.wire.merkle import leaf_hash
+from veil.model.wire.objects import KINDS, Envelope
+from veil.model.wire.peers.containers import ContainerReport
+from veil.model.wire.peers.status import StatusDetails
+from veil.model.wire.placement.rounds import AnyBound, Bound, InstanceStatus
+from veil.model.wire.steering import SHORT_PLACE_CHARS
 from veil.node.instances import once
 from veil.node.instances.containers import carry_over_containers, container_status
 from veil.node.instances.ended_claims import EndedClaims
@@ -31,28 +48,11 @@ from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
 from veil.node.instances.replicas import instances_of, placed_instances
 from veil.node.view import NodeView
-from veil.objects.metadata.notes import with_pod_notes
-from veil.placement.holder import Holder
-from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
-from veil.placement.settings import LAN, PlacementSettings
-from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
-from veil.rollout.names import instance_name
-from veil.rollout.pod_identity import SINGLE_POD, changed, changes_after_report, is_of_once
-from veil.rollout.state import TERMINATING
-from veil.rollout.status import departed_status, withheld_status, workload_status
-from veil.rollout.surplus import surplus_of
-from veil.store.envelopes import envelope_of
-from veil.store.names import find_stored, object_of
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.store.projection import Projection
-from veil.store.rows import ObjectRow
-from veil.types import Clock, Digest, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
-from veil.wire.merkle import leaf_hash
-from veil.wire.objects import KINDS, Envelope
-from veil.wire.peers.containers import ContainerReport
-from veil.wire.peers.status import StatusDetails
-from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
-from veil.wire.steering import SHORT_PLACE_CHARS
+from veil.secrecy.access.departed import owner_has_departed
+from veil.secrecy.objects.metadata.notes import with_pod_notes
+from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
+from veil.secrecy.placement.settings import LAN, PlacementSettings
 
 log = logging.getLogger(__name__)
 

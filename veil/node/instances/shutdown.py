@@ -10,29 +10,29 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from dataclasses import replace
 
-from veil.agent.backoff import NODE_SHUTDOWN, history_in
-from veil.agent.containers import Containers
-from veil.agent.decisions import is_running
-from veil.agent.ends import UNSEEN_CODE, last_end
-from veil.agent.executor import RestartTable
-from veil.agent.plan.keys import LABEL_CONTAINER, container_id, grace_of
-from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
-from veil.agent.plan.spec import GRACE_DEFAULT_S
-from veil.agent.probing.before_stop import BeforeStop
-from veil.agent.probing.probe_calls import ProbeCalls
+from veil.base.identity import Identity
+from veil.base.settings.node import NodeSettings
+from veil.base.types import ReplicaKey
 from veil.errors import StorageUnavailable, VeilError
-from veil.identity import Identity
-from veil.manifest.sidecars import lasting
+from veil.host.agent.backoff import NODE_SHUTDOWN, history_in
+from veil.host.agent.containers import Containers
+from veil.host.agent.decisions import is_running
+from veil.host.agent.ends import UNSEEN_CODE, last_end
+from veil.host.agent.executor import RestartTable
+from veil.host.agent.plan.keys import LABEL_CONTAINER, container_id, grace_of
+from veil.host.agent.plan.lifecycle import Hook, HookAction, hook_of
+from veil.host.agent.plan.spec import GRACE_DEFAULT_S
+from veil.host.agent.probing.before_stop import BeforeStop
+from veil.host.agent.probing.probe_calls import ProbeCalls
+from veil.host.runtime.ports import Container, Runtime
+from veil.model.manifest.sidecars import lasting
+from veil.model.store.journal import Binding, Journal
+from veil.model.store.journal.restarts import RunEnd
+from veil.model.wire.codec import decode
+from veil.model.wire.peers.tasks import HostedTask
 from veil.node.instances.replicas import BoundTemplates
 from veil.node.instances.slot_rules import binding_of
 from veil.node.runtimes import make_runtime
-from veil.runtime.ports import Container, Runtime
-from veil.settings.node import NodeSettings
-from veil.store.journal import Binding, Journal
-from veil.store.journal.restarts import RunEnd
-from veil.types import ReplicaKey
-from veil.wire.codec import decode
-from veil.wire.peers.tasks import HostedTask
 
 log = logging.getLogger(__name__)
 

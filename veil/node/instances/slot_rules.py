@@ -6,18 +6,18 @@ from functools import partial
 
 from msgspec import structs
 
-from veil.agent.plan.keys import DesiredInstance
-from veil.manifest.kubernetes.volume_claims import named_claims
-from veil.manifest.machine_needs import needs_of
-from veil.manifest.runtime_class import class_of
-from veil.manifest.sidecars import lasting
+from veil.base.types import Figures, Generation, Obj
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.model.manifest.kubernetes.volume_claims import named_claims
+from veil.model.manifest.machine_needs import needs_of
+from veil.model.manifest.runtime_class import class_of
+from veil.model.manifest.sidecars import lasting
+from veil.model.store.journal import Binding
+from veil.model.wire.aliases import aliases_in
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import Body, Resources, object_id
+from veil.model.wire.peers.tasks import TaskOrder
 from veil.node.instances.replicas import template_of
-from veil.store.journal import Binding
-from veil.types import Figures, Generation, Obj
-from veil.wire.aliases import aliases_in
-from veil.wire.codec import decode, encode
-from veil.wire.objects import Body, Resources, object_id
-from veil.wire.peers.tasks import TaskOrder
 
 RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": "GPUs"}
 

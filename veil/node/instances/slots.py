@@ -11,13 +11,15 @@ from typing import Literal
 
 from msgspec import structs
 
-from veil.agent.agent import Agent
-from veil.agent.grace import Grace
-from veil.agent.logs.kept import KeptLog
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.references import MISSING
-from veil.agent.plan.runtime_classes import RuntimeClasses
-from veil.agent.status import (
+from veil.base.types import Clock, ObjectId, PeerId, ReplicaKey
+from veil.errors import StorageUnavailable, WireInvalid
+from veil.host.agent.agent import Agent
+from veil.host.agent.grace import Grace
+from veil.host.agent.logs.kept import KeptLog
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.references import MISSING
+from veil.host.agent.plan.runtime_classes import RuntimeClasses
+from veil.host.agent.status import (
     IMAGE_REFUSED_BY_NODE,
     invalid_template,
     object_missing,
@@ -26,17 +28,15 @@ from veil.agent.status import (
     waiting_for_claim,
     waiting_for_coordinator,
 )
-from veil.errors import StorageUnavailable, WireInvalid
-from veil.manifest.datasets import datasets_of
-from veil.manifest.kubernetes.task_pools import POOL
-from veil.manifest.runtime_class import selecting
+from veil.model.manifest.datasets import datasets_of
+from veil.model.manifest.kubernetes.task_pools import POOL
+from veil.model.manifest.runtime_class import selecting
+from veil.model.store.journal.tasks import HostedTasks
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import Resources
+from veil.model.wire.peers.tasks import SLOT_LOST, TASKS_PER_SLOT_MAX, HostedTask, TaskOrder, TaskReport
+from veil.model.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded_resource, without_secrets
-from veil.store.journal.tasks import HostedTasks
-from veil.types import Clock, ObjectId, PeerId, ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.objects import Resources
-from veil.wire.peers.tasks import SLOT_LOST, TASKS_PER_SLOT_MAX, HostedTask, TaskOrder, TaskReport
-from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 log = logging.getLogger(__name__)
 
@@ -111,7 +111,7 @@ class Slots:
     def set_desired(
         self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
     ) -> None:
-        """Does what :meth:`veil.agent.agent.Agent.set_desired` does. A slot that is left out ends its tasks."""
+        """Does what :meth:`veil.host.agent.agent.Agent.set_desired` does. A slot that is left out ends its tasks."""
         self._others = {key: instance for key, instance in desired.items() if POOL not in instance.spec}
         self._slots = {
             self.node.leaf(key): instance for key, instance in desired.items() if POOL in instance.spec and not instance.reserved

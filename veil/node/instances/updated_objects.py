@@ -14,21 +14,21 @@ from typing import Any, Literal
 
 import msgspec
 
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.references import MISSING
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.identity import Identity, seal
+from veil.base.types import Clock, NamespaceId, Obj, ObjectId, ReplicaKey
 from veil.errors import VeilError
-from veil.identity import Identity, seal
-from veil.manifest.references import ObjectReference, changeable_references, sealed_generation
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.references import MISSING
+from veil.model.manifest.references import ObjectReference, changeable_references, sealed_generation
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.journal import Binding
+from veil.model.store.projection import Projection
+from veil.model.store.rows import ObjectRow
+from veil.model.wire.aliases import public_name_in
+from veil.model.wire.codec import decode
+from veil.model.wire.objects import BODY_MAX_BYTES, KINDS, Body, object_id
 from veil.node.instances.replicas import template_of
-from veil.store.envelopes import envelope_of
-from veil.store.journal import Binding
-from veil.store.projection import Projection
-from veil.store.rows import ObjectRow
-from veil.types import Clock, NamespaceId, Obj, ObjectId, ReplicaKey
-from veil.wire.aliases import public_name_in
-from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, object_id
 
 log = logging.getLogger(__name__)
 

@@ -2,9 +2,9 @@
 
 from functools import partial
 
-from veil.chain.organisations.council import council_of
-from veil.founding.reception import Reception
-from veil.light_client.sources import sources_in
+from veil.cluster.chain.organisations.council import council_of
+from veil.cluster.light_client.sources import sources_in
+from veil.node.founding.reception import Reception
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 

@@ -4,23 +4,23 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
+from veil.base.settings.node import NodeSettings
+from veil.base.types import NOTHING, Obj, rfc3339, together
 from veil.errors import NodeUnavailable
-from veil.lending.changes import TermsChange, changed_terms
-from veil.lending.hours import hours_text, is_open_longer_than
-from veil.lending.notices import WORDS
-from veil.lending.shares import LendableMachine, amounts_of, check_room
-from veil.lending.terms import Terms
+from veil.host.lending.changes import TermsChange, changed_terms
+from veil.host.lending.hours import hours_text, is_open_longer_than
+from veil.host.lending.notices import WORDS
+from veil.host.lending.shares import LendableMachine, amounts_of, check_room
+from veil.host.lending.terms import Terms
+from veil.host.runtime.containerd.isolation.views import view_warnings
+from veil.model.rollout.names import instance_name
+from veil.model.store.journal import Binding
 from veil.node.guests import Guests
 from veil.node.lending.exposure import exposures
 from veil.node.lending.machine import check_disk, check_runtime, lendable_machine
 from veil.node.lending.reclaiming import Reclaiming
 from veil.node.parts.viewpoint import Viewpoint
-from veil.placement.promises import organisation_in
-from veil.rollout.names import instance_name
-from veil.runtime.containerd.isolation.views import view_warnings
-from veil.settings.node import NodeSettings
-from veil.store.journal import Binding
-from veil.types import NOTHING, Obj, rfc3339, together
+from veil.secrecy.placement.promises import organisation_in
 
 OWN_MEMORY_BYTES = 1 << 30
 

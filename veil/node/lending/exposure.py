@@ -3,9 +3,9 @@
 from itertools import dropwhile
 from pathlib import Path
 
-from veil.runtime.classes import RUNC, RUNC_SHIM
-from veil.runtime.containerd.isolation.answers import GUESTS_READ
-from veil.settings.node import NodeSettings
+from veil.base.settings.node import NodeSettings
+from veil.host.runtime.classes import RUNC, RUNC_SHIM
+from veil.host.runtime.containerd.isolation.answers import GUESTS_READ
 
 _PAGE = "docs/concepts/your-machine.md"
 

@@ -2,14 +2,14 @@
 
 import shutil
 
-from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
-from veil.agent.machine.gpu_inventory import find_gpus
-from veil.agent.volumes import guest_disk
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Figures
 from veil.errors import Conflict
-from veil.lending.shares import FREE, LendableMachine, rounded
+from veil.host.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
+from veil.host.agent.machine.gpu_inventory import find_gpus
+from veil.host.agent.volumes import guest_disk
+from veil.host.lending.shares import FREE, LendableMachine, rounded
 from veil.node.runtimes import capacity_limits, make_classes
-from veil.settings.node import NodeSettings
-from veil.types import Figures
 
 
 def lendable_machine(settings: NodeSettings) -> LendableMachine:

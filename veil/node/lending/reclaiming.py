@@ -9,19 +9,19 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
-from veil.agent.ports import UseMeter
-from veil.lending.notices import WORDS, GuestPlace, decide_notices
-from veil.lending.stays import Stay, follow_stays
-from veil.lending.terms import WHATEVER_IS_FREE
+from veil.base.types import NOTHING, Figures, ReplicaKey
+from veil.host.agent.ports import UseMeter
+from veil.host.lending.notices import WORDS, GuestPlace, decide_notices
+from veil.host.lending.stays import Stay, follow_stays
+from veil.host.lending.terms import WHATEVER_IS_FREE
+from veil.model.store.journal import Binding
+from veil.model.wire.codec import decode
+from veil.model.wire.objects import Resources
+from veil.model.wire.steering import Steering
 from veil.node.draining import Draining
 from veil.node.guests import Guests
-from veil.placement.rules.eligibility import find_workload
-from veil.placement.service import PlacementService
-from veil.store.journal import Binding
-from veil.types import NOTHING, Figures, ReplicaKey
-from veil.wire.codec import decode
-from veil.wire.objects import Resources
-from veil.wire.steering import Steering
+from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.service import PlacementService
 
 log = logging.getLogger(__name__)
 
@@ -45,7 +45,7 @@ class LendingNode:
 
 
 class Reclaiming:
-    """Carries out :func:`veil.lending.notices.decide_notices`. :meth:`sync` is level-triggered."""
+    """Carries out :func:`veil.host.lending.notices.decide_notices`. :meth:`sync` is level-triggered."""
 
     def __init__(self, node: LendingNode) -> None:
         self._node = node

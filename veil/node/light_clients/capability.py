@@ -2,20 +2,20 @@
 
 from collections.abc import Mapping
 
+from veil.base.types import PeerId
+from veil.cluster.light_client.seat import SeatAnswers
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden
-from veil.light_client.seat import SeatAnswers
-from veil.members_chain.files import ChainFiles
-from veil.mesh.ports import Handler
+from veil.model.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.types import PeerId
-from veil.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL
 
 SYNC_S = 10.0
 
 
 class LightClientsCapability(Capability):
-    """Has the seat's side or the small member's side of :mod:`veil.light_client`. On an outside chain it has neither."""
+    """Has the seat's side or the small member's side of :mod:`veil.cluster.light_client`. On an outside chain it has neither."""
 
     def __init__(self, node: CoreParts) -> None:
         self._client = node.state.light_client

@@ -8,16 +8,16 @@ import asyncio
 import logging
 from collections import defaultdict
 
+from veil.base.types import NamespaceId, PeerId, ReplicaKey
+from veil.cluster.mesh.ports import Handler
 from veil.errors import VeilError
-from veil.mesh.ports import Handler
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.placement.moves import MOVE_TURNS, TURNS_MAX, MoveVerdict, TurnsAnswer, TurnsQuestion
 from veil.node.moves.judge import anchored_budgets
 from veil.node.parts.capability import CoreParts
-from veil.placement.rules.eligibility import find_workload
-from veil.placement.rules.ranking import shard_of
-from veil.types import NamespaceId, PeerId, ReplicaKey
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode
-from veil.wire.placement.moves import MOVE_TURNS, TURNS_MAX, MoveVerdict, TurnsAnswer, TurnsQuestion
+from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.rules.ranking import shard_of
 
 log = logging.getLogger(__name__)
 

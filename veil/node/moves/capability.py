@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping
 
-from veil.manifest.kubernetes.disruption_budgets import KIND
-from veil.mesh.ports import Handler
+from veil.cluster.mesh.ports import Handler
+from veil.model.manifest.kubernetes.disruption_budgets import KIND
+from veil.model.wire.placement.moves import MOVE_TURNS
 from veil.node.loop import Periodic
 from veil.node.moves.asking import TurnRequests
 from veil.node.moves.judge import TurnJudge
 from veil.node.parts.capability import Capability, CoreParts
-from veil.wire.placement.moves import MOVE_TURNS
 
 ASK_S, STATUS_S, STATUS_REST_S = 1.0, 15.0, 1.0
 

@@ -9,29 +9,29 @@ from contextlib import suppress
 from dataclasses import replace
 
 from veil.api.kubernetes.pods import labels_of_pod
+from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes import disruption_budgets
-from veil.manifest.kubernetes.disruption_budgets import KIND, is_unshared
-from veil.manifest.kubernetes.task_pools import is_pool, is_task
-from veil.manifest.validation.validate import validate
-from veil.manifest.values.conditions import conditions_of, new_condition
-from veil.manifest.values.located import Located
+from veil.model.manifest.kubernetes import disruption_budgets
+from veil.model.manifest.kubernetes.disruption_budgets import KIND, is_unshared
+from veil.model.manifest.kubernetes.task_pools import is_pool, is_task
+from veil.model.manifest.validation.validate import validate
+from veil.model.manifest.values.conditions import conditions_of, new_condition
+from veil.model.manifest.values.located import Located
+from veil.model.rollout.disruptions import BudgetCount, CountedPod, budget_spares, count_budget, strategy_spares
+from veil.model.rollout.instance import desired_of, observed_of, settled
+from veil.model.rollout.state import RUNNING
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.names import object_of
+from veil.model.store.projection import Projection
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import KINDS, namespace_id
+from veil.model.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuestion
+from veil.model.wire.placement.rounds import Leaf
 from veil.node.instances.location import replica_of
 from veil.node.instances.replicas import instances_of
 from veil.node.parts.capability import CoreParts
-from veil.objects import revisions
-from veil.rollout.disruptions import BudgetCount, CountedPod, budget_spares, count_budget, strategy_spares
-from veil.rollout.instance import desired_of, observed_of, settled
-from veil.rollout.state import RUNNING
-from veil.store.envelopes import envelope_of
-from veil.store.names import object_of
-from veil.store.projection import Projection
-from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode
-from veil.wire.objects import KINDS, namespace_id
-from veil.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuestion
-from veil.wire.placement.rounds import Leaf
+from veil.secrecy.objects import revisions
 
 
 def anchored_budgets(projection: Projection, namespace: NamespaceId) -> dict[ObjectId, Generation]:

@@ -1,6 +1,6 @@
 """Adds the garbage collector to the node."""
 
-from veil.manifest.schemas import ANCHORED_KINDS
+from veil.model.manifest.schemas import ANCHORED_KINDS
 from veil.node.loop import Periodic
 from veil.node.owners.collector import GarbageCollector
 from veil.node.parts.capability import Capability, CoreParts

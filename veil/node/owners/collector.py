@@ -10,15 +10,15 @@ from functools import cache, partial
 from msgspec.structs import replace
 
 from veil.api.ports import ObjectWriter
-from veil.manifest.schemas import ANCHORED_KINDS
+from veil.base.types import Obj, SystemClock
+from veil.model.manifest.schemas import ANCHORED_KINDS
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
 from veil.node.records.batch import CompleteView, SharedView, reconcile_each, shared_view
-from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
-from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
-from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, owner_envelope, row_of
-from veil.store.envelopes import envelope_of
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Obj, SystemClock
+from veil.secrecy.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
+from veil.secrecy.objects.metadata.notes import notes_of, shown_digest, uid_in
+from veil.secrecy.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, owner_envelope, row_of
 
 Dependents = Callable[[str], dict[str, list[Obj]] | None]
 

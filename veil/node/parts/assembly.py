@@ -3,16 +3,22 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from veil.node.backups.capability import BackupCapability
-from veil.node.gitops.capability import GitOpsCapability
-from veil.node.guest_list.capability import GuestListCapability
+from veil.base.types import Obj
+from veil.features.autoscaling.capability import AutoscalingCapability
+from veil.features.backups.capability import BackupCapability
+from veil.features.gitops.capability import GitOpsCapability
+from veil.features.guest_list.capability import GuestListCapability
+from veil.features.overview.capability import OverviewCapability
+from veil.features.place_pools.capability import PlacePoolsCapability
+from veil.features.task_pools.capability import TasksCapability
+from veil.features.usage.capability import UsageCapability
+from veil.features.web_sites.capability import SitesCapability
 from veil.node.homes.capability import HomesCapability
 from veil.node.images.capability import ImagesCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
 from veil.node.light_clients.capability import LightClientsCapability
 from veil.node.moves.capability import MovesCapability
-from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.cluster_state import make_cluster_state
@@ -25,16 +31,10 @@ from veil.node.parts.listeners import Listeners, make_listeners
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.traffic import make_traffic
 from veil.node.parts.upkeep import make_upkeep
-from veil.node.place_pools.capability import PlacePoolsCapability
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
-from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.signin.capability import SignInCapability
-from veil.node.sites.capability import SitesCapability
-from veil.node.tasks.capability import TasksCapability
 from veil.node.updates.capability import UpdatesCapability
-from veil.node.usage.capability import UsageCapability
-from veil.types import Obj
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     RolesCapability,

@@ -2,12 +2,13 @@
 
 It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It
 only describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a
-capability: name its package beside ``sites`` in the import contracts of pyproject.toml. :mod:`veil.node.scaling.capability` is
-an example.
+capability: name its package beside ``sites`` in the import contracts of pyproject.toml.
+:mod:`veil.features.autoscaling.capability` is an example.
 
-A protocol also needs its messages in :mod:`veil.wire.peers` and its readers in :mod:`veil.access.table`, a condition its line in
-docs/reference/conditions.md, and a source for the API its routes in :mod:`veil.api.routes`. The node refuses to start if two
-loops or two conditions have one name, or if two capabilities claim one protocol. It calls ``close`` after the API has closed.
+A protocol also needs its messages in :mod:`veil.model.wire.peers` and its readers in :mod:`veil.secrecy.access.table`, a
+condition its line in docs/reference/conditions.md, and a source for the API its routes in :mod:`veil.api.routes`. The node
+refuses to start if two loops or two conditions have one name, or if two capabilities claim one protocol. It calls ``close`` after
+the API has closed.
 """
 
 from collections import Counter
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from veil.api.sources import ApiSources
-from veil.mesh.ports import Handler
+from veil.cluster.mesh.ports import Handler
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
 from veil.node.parts.cluster_state import ClusterState
@@ -51,7 +52,10 @@ class Capability(Protocol):
         return ()
 
     def protocols(self) -> Mapping[str, Handler]:
-        """Returns what it answers other members, by protocol. Each needs its readers in :data:`veil.access.table.REQUESTS`."""
+        """Returns what it answers other members, by protocol.
+
+        Each needs its readers in :data:`veil.secrecy.access.table.REQUESTS`.
+        """
         return {}
 
     def conditions(self) -> Sequence[Condition]:

@@ -3,14 +3,14 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.access.log import AccessLog
-from veil.homes.acting import ActingHome
-from veil.lending.guest_book import GuestBook
-from veil.light_client.client import LightClient
-from veil.mesh.addresses import parse_place
-from veil.mesh.client import LibP2PMesh
-from veil.mesh.listening import Addressing
-from veil.mesh.loopback import is_dev_machine
+from veil.cluster.light_client.client import LightClient
+from veil.cluster.mesh.addresses import parse_place
+from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.listening import Addressing
+from veil.cluster.mesh.loopback import is_dev_machine
+from veil.host.lending.guest_book import GuestBook
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
 from veil.node.chain_follower import ChainFollower
 from veil.node.events.chain import ChainEvents
 from veil.node.guests import Guests
@@ -20,12 +20,12 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.later_parts import Duty, LaterParts
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
-from veil.objects.contents import Contents
-from veil.objects.names.keys import NameKeys
-from veil.objects.reader import ChainReader
-from veil.placement.settings import PRESETS
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
+from veil.secrecy.access.log import AccessLog
+from veil.secrecy.homes.acting import ActingHome
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.names.keys import NameKeys
+from veil.secrecy.objects.reader import ChainReader
+from veil.secrecy.placement.settings import PRESETS
 
 MESH_PRESETS = {"dev": "local", "lan": "lan", "wan": "wan"}
 

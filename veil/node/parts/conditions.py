@@ -6,7 +6,8 @@ Their table has one line for each condition of a node (docs/reference/conditions
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from veil.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT
+from veil.base.types import rfc3339
+from veil.model.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT
 from veil.node.conditions import checks
 from veil.node.conditions.absence import NodeAbsence
 from veil.node.conditions.disk import DiskCheck
@@ -24,7 +25,6 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.traffic import Traffic
 from veil.node.parts.upkeep import Upkeep
-from veil.types import rfc3339
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,7 +5,13 @@ from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.members_chain.drain import ask_to_withdraw, may_validate
+from veil.base.types import Figures, ObjectId, namespace_of
+from veil.cluster.members_chain.drain import ask_to_withdraw, may_validate
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.signatures.signers import read_signer
+from veil.host.signatures.verifier import SignatureVerifier
+from veil.model.store.pads import PadFiles
+from veil.model.store.transcripts import Transcripts
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
@@ -19,15 +25,9 @@ from veil.node.parts.later_parts import LaterParts
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
-from veil.placement.rules.policies import OWNER, Traits
-from veil.placement.service import Participant, PlacementService, PlacementStorage
-from veil.placement.settings import PRESETS, for_small_member
-from veil.pods.namespace import KubernetesNamespace
-from veil.signatures.signers import read_signer
-from veil.signatures.verifier import SignatureVerifier
-from veil.store.pads import PadFiles
-from veil.store.transcripts import Transcripts
-from veil.types import Figures, ObjectId, namespace_of
+from veil.secrecy.placement.rules.policies import OWNER, Traits
+from veil.secrecy.placement.service import Participant, PlacementService, PlacementStorage
+from veil.secrecy.placement.settings import PRESETS, for_small_member
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +89,7 @@ def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
 
 def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, later_parts: LaterParts) -> Hosting:
     if isinstance(base.runtime, KubernetesNamespace):
-        from veil.node.parts.pod_hosting import PodHosting  # its 50 modules would weigh on every machine's node
+        from veil.features.kubernetes_member.hosting import PodHosting  # its 50 modules would weigh on every machine's node
 
         return PodHosting(base, base.runtime, state, images, later_parts)
     return MachineHosting(base, base.runtime, state, images, later_parts)

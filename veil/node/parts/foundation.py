@@ -3,26 +3,26 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from veil.agent.plan.runtime_classes import RuntimeClasses
-from veil.chain.client import RegistryChain
-from veil.chain.events.pace import PollIntervals
-from veil.chain.transactions.keystore import open_signer
-from veil.chain.transactions.signer import Signer
+from veil.base.identity import Identity
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.transactions.keystore import open_signer
+from veil.cluster.chain.transactions.signer import Signer
+from veil.cluster.light_client.sources import read_sources
+from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.errors import ConfigInvalid
-from veil.identity import Identity
-from veil.lending.stored import FILE as TERMS_FILE
-from veil.lending.stored import Lending
-from veil.light_client.sources import read_sources
-from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
+from veil.features.kubernetes_member.namespace import KubernetesNamespace, account_config
+from veil.host.agent.plan.runtime_classes import RuntimeClasses
+from veil.host.lending.stored import FILE as TERMS_FILE
+from veil.host.lending.stored import Lending
+from veil.host.runtime.ports import Runtime
+from veil.model.store.journal import Journal
+from veil.model.wire.peers.light_client import ChainSources
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
 from veil.node.runtimes import make_classes, make_runtime
-from veil.pods.namespace import KubernetesNamespace, account_config
-from veil.runtime.ports import Runtime
-from veil.settings.node import NodeSettings
-from veil.store.journal import Journal
-from veil.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
-from veil.wire.peers.light_client import ChainSources
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,15 +2,15 @@
 
 from pathlib import Path
 
-from veil.channel.remarks import remark
+from veil.base.types import Obj
+from veil.cluster.channel.remarks import remark
 from veil.errors import Forbidden
+from veil.host.runtime.images.namespace_images import NamespaceImages
+from veil.host.runtime.images.reference import parse_reference
+from veil.model.wire.compatibility import HOME_IMAGES
+from veil.model.wire.needs import FROM_HOME
+from veil.model.wire.objects import namespace_id
 from veil.node.parts.viewpoint import Viewpoint
-from veil.runtime.images.namespace_images import NamespaceImages
-from veil.runtime.images.reference import parse_reference
-from veil.types import Obj
-from veil.wire.compatibility import HOME_IMAGES
-from veil.wire.needs import FROM_HOME
-from veil.wire.objects import namespace_id
 
 
 def home_images(directory: Path, viewpoint: Viewpoint, namespace: str, template: Obj) -> dict[str, str]:

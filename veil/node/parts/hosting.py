@@ -2,20 +2,20 @@
 
 from typing import Protocol
 
-from veil.agent.plan.builds import Builds
-from veil.agent.ports import InstanceRunner, UseMeter
-from veil.agent.volumes.data_directories import KeptData
+from veil.base.types import ObjectId, ReplicaKey
+from veil.host.agent.plan.builds import Builds
+from veil.host.agent.ports import InstanceRunner, UseMeter
+from veil.host.agent.volumes.data_directories import KeptData
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.wire.needs import MachineNeeds
+from veil.model.wire.objects import Resources
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.site_rules import SiteRefusal
 from veil.node.conditions.health import Condition
 from veil.node.instances.slots import Slots
 from veil.node.loop import Periodic
-from veil.placement.ports import CapacityPort
-from veil.placement.rules.policies import LentShare
-from veil.services.supervisor import CarrierSupervisor
-from veil.types import ObjectId, ReplicaKey
-from veil.wire.needs import MachineNeeds
-from veil.wire.objects import Resources
-from veil.wire.offers import NodeOffers
-from veil.wire.site_rules import SiteRefusal
+from veil.secrecy.placement.ports import CapacityPort
+from veil.secrecy.placement.rules.policies import LentShare
 
 
 class CapacityWithHours(CapacityPort, Protocol):

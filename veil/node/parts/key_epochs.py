@@ -3,8 +3,7 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.ceremony.sealing_keys import SealingKeys
-from veil.mesh.blobs import BlobStore
+from veil.cluster.mesh.blobs import BlobStore
 from veil.node.epochs.budget import DecryptionBudget
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.gate import EpochGate
@@ -16,6 +15,7 @@ from veil.node.epochs.spent_keys import SpentSealingKeys
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.later_parts import Duty, LaterParts
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

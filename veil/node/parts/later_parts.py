@@ -6,16 +6,16 @@ from enum import StrEnum
 from functools import partial
 
 from veil.api.server import ApiServer
+from veil.base.types import ObjectId, ReplicaKey
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.channel import ChannelSwitch
 from veil.node.conditions.absence import NodeAbsence
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.loop import LevelLoop
 from veil.node.peers.viewing import Viewing
-from veil.placement.ports import EpochParts
-from veil.placement.service import PlacementService
-from veil.types import ObjectId, ReplicaKey
-from veil.wire.nodes import KeyEpoch
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.placement.ports import EpochParts
+from veil.secrecy.placement.service import PlacementService
 
 
 class Duty(StrEnum):

@@ -6,6 +6,8 @@ from functools import partial
 
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
+from veil.base.types import Obj
+from veil.model.wire.objects import namespace_id
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
@@ -16,8 +18,6 @@ from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.upkeep import Upkeep
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
-from veil.types import Obj
-from veil.wire.objects import namespace_id
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,22 +8,33 @@ from functools import cached_property, partial
 
 from msgspec import structs
 
-from veil.agent.agent import Agent, AgentSetup
-from veil.agent.machine import gpus, own_use, pressure
-from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MachineSize, MeasuredCapacity, disk_in_use_bytes
-from veil.agent.machine.consent import Consent
-from veil.agent.machine.gpu_inventory import find_gpus
-from veil.agent.machine.pressure import Pressure
-from veil.agent.machine.use import Measuring
-from veil.agent.pause import can_pause
-from veil.agent.plan.builds import Builds
-from veil.agent.plan.keys import GpuRequest
-from veil.agent.volumes import guest_claims, guest_disk
-from veil.agent.volumes.data_directories import DataDirectories, KeptData
-from veil.agent.volumes.directories import CLAIMS, Volumes
-from veil.agent.volumes.nfs import NfsMounts
-from veil.datasets import site
-from veil.datasets.images import DatasetImages
+from veil.base.types import Figures, ObjectId, ReplicaKey
+from veil.host.agent.agent import Agent, AgentSetup
+from veil.host.agent.machine import gpus, own_use, pressure
+from veil.host.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MachineSize, MeasuredCapacity, disk_in_use_bytes
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.machine.gpu_inventory import find_gpus
+from veil.host.agent.machine.pressure import Pressure
+from veil.host.agent.machine.use import Measuring
+from veil.host.agent.pause import can_pause
+from veil.host.agent.plan.builds import Builds
+from veil.host.agent.plan.keys import GpuRequest
+from veil.host.agent.volumes import guest_claims, guest_disk
+from veil.host.agent.volumes.data_directories import DataDirectories, KeptData
+from veil.host.agent.volumes.directories import CLAIMS, Volumes
+from veil.host.agent.volumes.nfs import NfsMounts
+from veil.host.datasets import site
+from veil.host.datasets.images import DatasetImages
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.ports import Runtime
+from veil.model.wire.codec import decode
+from veil.model.wire.merkle import leaf_hash
+from veil.model.wire.needs import Feature, MachineNeeds
+from veil.model.wire.objects import Resources
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.peers.tasks import TASKS
+from veil.model.wire.placement.rounds import Leaf
+from veil.model.wire.site_rules import SiteRefusal
 from veil.node.allowed_images import AllowedImages
 from veil.node.conditions import checks
 from veil.node.conditions.guest_disk import guest_disk_verdict, obstacle_in
@@ -47,18 +58,7 @@ from veil.node.runtimes import (
     refuses_strangers,
     registries_of,
 )
-from veil.placement.rules.policies import LentShare
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.ports import Runtime
-from veil.types import Figures, ObjectId, ReplicaKey
-from veil.wire.codec import decode
-from veil.wire.merkle import leaf_hash
-from veil.wire.needs import Feature, MachineNeeds
-from veil.wire.objects import Resources
-from veil.wire.offers import NodeOffers
-from veil.wire.peers.tasks import TASKS
-from veil.wire.placement.rounds import Leaf
-from veil.wire.site_rules import SiteRefusal
+from veil.secrecy.placement.rules.policies import LentShare
 
 log = logging.getLogger(__name__)
 

@@ -3,10 +3,11 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.access.users import ApiUser
-from veil.agent.machine.disk_scans import DiskScans
+from veil.base.identity import peer_id_text
+from veil.base.types import PeerId, ReplicaKey
 from veil.client.kinds import GROUP
-from veil.identity import peer_id_text
+from veil.host.agent.machine.disk_scans import DiskScans
+from veil.model.rollout.names import instance_name
 from veil.node.instances.present_replicas import PresentReplicas
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
@@ -22,8 +23,7 @@ from veil.node.peers.rounds import MeshRounds
 from veil.node.peers.use import MeshUse
 from veil.node.peers.viewing import Viewing
 from veil.node.peers.words import MeshFailureDetails
-from veil.rollout.names import instance_name
-from veil.types import PeerId, ReplicaKey
+from veil.secrecy.access.users import ApiUser
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

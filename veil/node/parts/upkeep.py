@@ -6,11 +6,16 @@ from pathlib import Path
 
 from msgspec import structs
 
-from veil.channel.channel import Channel, ChannelChain
-from veil.channel.contract import ChannelContract
-from veil.manifest.references import Objects
-from veil.mesh.blobs import BlobStore
-from veil.mesh.places import node_at
+from veil.base.types import Address, Obj
+from veil.cluster.channel.channel import Channel, ChannelChain
+from veil.cluster.channel.contract import ChannelContract
+from veil.cluster.mesh.blobs import BlobStore
+from veil.cluster.mesh.places import node_at
+from veil.model.manifest.references import Objects
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import KINDS, namespace_id, object_id
+from veil.model.wire.policy import seals_by_default
+from veil.model.wire.presence import agreed_digest
 from veil.node.channel import ChannelSwitch
 from veil.node.child_logs import CONTROLLERS_LOG
 from veil.node.controllers import ControllersChild, has_work_for_controllers
@@ -26,17 +31,12 @@ from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
-from veil.objects.claims.writer import ClaimWriter
-from veil.objects.metadata.resealing import NotesResealing
-from veil.objects.replication import Replication
-from veil.objects.resealing import Resealing
-from veil.objects.sweep import ContentSweep, SweepContext
-from veil.objects.writer import ChainWriter, WriterLookups
-from veil.store.projection import Projection
-from veil.types import Address, Obj
-from veil.wire.objects import KINDS, namespace_id, object_id
-from veil.wire.policy import seals_by_default
-from veil.wire.presence import agreed_digest
+from veil.secrecy.objects.claims.writer import ClaimWriter
+from veil.secrecy.objects.metadata.resealing import NotesResealing
+from veil.secrecy.objects.replication import Replication
+from veil.secrecy.objects.resealing import Resealing
+from veil.secrecy.objects.sweep import ContentSweep, SweepContext
+from veil.secrecy.objects.writer import ChainWriter, WriterLookups
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,7 +165,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         """Returns the digests of the template's images, by name.
 
-        A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`).
+        A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.host.agent.plan.builds`).
         """
         own = state.viewpoint.owns(object_id(namespace, ""))
         loaded = home_images(base.settings.directory, state.viewpoint, namespace, template)

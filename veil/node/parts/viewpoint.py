@@ -2,14 +2,14 @@
 
 from dataclasses import dataclass
 
-from veil.identity import peer_id_text
+from veil.base.identity import peer_id_text
+from veil.base.types import NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import namespace_id
+from veil.model.wire.steering import Steering
 from veil.node.parts.later_parts import LaterParts
 from veil.node.view import NodeView
-from veil.placement.rules.eligibility import find_workload
-from veil.store.projection import Projection
-from veil.types import NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
-from veil.wire.objects import namespace_id
-from veil.wire.steering import Steering
+from veil.secrecy.placement.rules.eligibility import find_workload
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Gathers the evidence of a placement from this node and others, and lets :mod:`veil.placement.audit` judge it.
+"""Gathers the evidence of a placement from this node and others, and lets :mod:`veil.secrecy.placement.audit` judge it.
 
 A member of the round's committee may ask for the leaf and the coordinator's transcript, which has the marks of only those nodes
 whose keys the committee was asked for. A home node of the workload may ask for the leaf, which each renewal brings it anyway, and
@@ -12,25 +12,18 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
-from veil.access.access import Access
-from veil.access.table import Content, Party
+from veil.base.identity import peer_id_text
+from veil.base.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import DigestMismatch, Forbidden, InvalidInput, NotFound, VeilError
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh, PeerState
-from veil.placement.audit import CheckState, Evidence, Report, audit
-from veil.placement.committee.request import demand_vector
-from veil.placement.local import Local
-from veil.placement.messages import read_commits, read_round
-from veil.placement.rules.draws import places_of
-from veil.store.envelopes import envelope_of
-from veil.store.journal import Binding
-from veil.store.rows import LogRow
-from veil.store.transcripts import Role, Transcripts
-from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.merkle import leaf_hash, proof_of, root_of
-from veil.wire.objects import KINDS, Envelope
-from veil.wire.peers.audits import (
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.journal import Binding
+from veil.model.store.rows import LogRow
+from veil.model.store.transcripts import Role, Transcripts
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.merkle import leaf_hash, proof_of, root_of
+from veil.model.wire.objects import KINDS, Envelope
+from veil.model.wire.peers.audits import (
     AuditAnswer,
     AuditQuestion,
     MarkAuditAnswer,
@@ -39,7 +32,14 @@ from veil.wire.peers.audits import (
     answer_with,
     read_answer,
 )
-from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.model.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.table import Content, Party
+from veil.secrecy.placement.audit import CheckState, Evidence, Report, audit
+from veil.secrecy.placement.committee.request import demand_vector
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.messages import read_commits, read_round
+from veil.secrecy.placement.rules.draws import places_of
 
 log = logging.getLogger(__name__)
 

@@ -2,24 +2,24 @@
 
 The *seeker* wants to connect, and asks the other node, the *waiter*, to dial out, which also works behind a router. A third node
 relays bytes that it cannot read. Every member that can be dialled serves as such a relay, within the limits of
-:mod:`veil.services.meeting`.
+:mod:`veil.host.services.meeting`.
 """
 
 import asyncio
 import logging
 
-from veil.bounded_dict import BoundedDict
+from veil.base.bounded_dict import BoundedDict
+from veil.base.identity import peer_id_text
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import VeilError
-from veil.identity import peer_id_text
-from veil.mesh.ports import PeerState
+from veil.host.services.meeting import TOKEN_S, make_token
+from veil.host.services.state import DIALS_OUT, Meeting, ServiceAddress
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
-from veil.services.meeting import TOKEN_S, make_token
-from veil.services.state import DIALS_OUT, Meeting, ServiceAddress
-from veil.services.supervisor import CarrierSupervisor
-from veil.types import PeerId
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 
 log = logging.getLogger(__name__)
 

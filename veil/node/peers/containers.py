@@ -5,17 +5,17 @@ import logging
 import math
 from collections.abc import Callable, Mapping, Sequence
 
-from veil.access.access import Access
-from veil.agent.status import same
+from veil.base.identity import peer_id_text
+from veil.base.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh
+from veil.host.agent.status import same
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.containers import REPLICAS_MAX, ContainerReport, ContainersAnswer, ContainersQuestion
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.words import ASKED_AGAIN_S, DEADLINE_S, WORDS_S
-from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.peers.containers import REPLICAS_MAX, ContainerReport, ContainersAnswer, ContainersQuestion
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
 

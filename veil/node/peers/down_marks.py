@@ -1,8 +1,8 @@
 """Marks a node down on the chain when all members see it dead. A running node removes its own mark.
 
 SWIM is each node's own view. A mark is the same for every reader, so no round counts on a dead node or waits for it. A mark needs
-the signatures of operators of k organisations (:meth:`veil.chain.ports.Chain.mark_down`). Members take turns to collect them, in
-the order in which coordinators are ranked, one lease apart.
+the signatures of operators of k organisations (:meth:`veil.cluster.chain.ports.Chain.mark_down`). Members take turns to collect
+them, in the order in which coordinators are ranked, one lease apart.
 
 Each signer checks for itself that SWIM has reported the node dead for a whole lease, that no lease of the node is left, and that
 the signer is not the one that is cut off. It signs the incarnation that died, or one above the registry's lower bound for that
@@ -17,17 +17,17 @@ import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from veil.chain.ports import Chain
+from veil.base.identity import peer_id_text
+from veil.base.types import Address, ObjectId, PeerId
+from veil.cluster.chain.ports import Chain
+from veil.cluster.mesh.budget import Bucket, Buckets
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import Conflict, VeilError
-from veil.identity import peer_id_text
-from veil.mesh.budget import Bucket, Buckets
-from veil.mesh.ports import Mesh, PeerState
-from veil.placement.local import Local
-from veil.placement.rules.ranking import shard_of
-from veil.store.rows import MEMBER_STATUSES, NodeRow
-from veil.types import Address, ObjectId, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
+from veil.model.store.rows import MEMBER_STATUSES, NodeRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.rules.ranking import shard_of
 
 log = logging.getLogger(__name__)
 

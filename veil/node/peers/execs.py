@@ -15,21 +15,17 @@ from typing import TypeVar
 
 import msgspec
 
-from veil.access.access import Access
-from veil.agent.ports import SessionSource
+from veil.base.concurrency.task_set import TaskSet
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.client.answers import error_of_class
-from veil.concurrency.task_set import TaskSet
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh
-from veil.node.instances.holders import Holders
-from veil.node.instances.location import replica_of
-from veil.node.peers.shares import MemberSlots
-from veil.runtime.ports import ExecSession
-from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
-from veil.wire import compatibility
-from veil.wire.codec import Message, decode, decode_one_of, encode
-from veil.wire.peers.execs import (
+from veil.host.agent.ports import SessionSource
+from veil.host.runtime.ports import ExecSession
+from veil.model.wire import compatibility
+from veil.model.wire.codec import Message, decode, decode_one_of, encode
+from veil.model.wire.peers.execs import (
     ERROR_MAX_CHARS,
     EXEC_CHUNK_MAX_BYTES,
     USER_MAX_CHARS,
@@ -43,7 +39,11 @@ from veil.wire.peers.execs import (
     PortOpen,
     RestartOne,
 )
-from veil.wire.presence import knows
+from veil.model.wire.presence import knows
+from veil.node.instances.holders import Holders
+from veil.node.instances.location import replica_of
+from veil.node.peers.shares import MemberSlots
+from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
 

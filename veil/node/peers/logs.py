@@ -10,19 +10,19 @@ import logging
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 
-from veil.access.access import Access
-from veil.agent.ports import SessionSource
 from veil.api.streams.logs import ENDED
+from veil.base.identity import Identity
+from veil.base.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import Forbidden, NotFound, VeilError
-from veil.identity import Identity
-from veil.mesh.ports import Mesh
+from veil.host.agent.ports import SessionSource
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
+from veil.model.wire.presence import knows
 from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
 from veil.node.peers.shares import MemberSlots
-from veil.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode
-from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
-from veil.wire.presence import knows
+from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
 

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from veil.identity import Identity
-from veil.mesh.ports import Mesh
-from veil.store.projection import Projection
-from veil.types import Clock, ClusterId
+from veil.base.identity import Identity
+from veil.base.types import Clock, ClusterId
+from veil.cluster.mesh.ports import Mesh
+from veil.model.store.projection import Projection
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,23 +8,21 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.manifest.network.network_policies import PolicyTable
-from veil.manifest.network.service_faults import ServiceFault, fault_of
-from veil.manifest.network.services import Listed, NameTable, WorkloadPorts, opens_unlisted
-from veil.manifest.network.sorted_table import SortedTable
-from veil.node.instances.holders import Holders
-from veil.node.peers.standby_names import with_replicas
-from veil.store.ahead import Key
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.store.projection import Projection
-from veil.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
-from veil.wire.codec import decode, encode
-from veil.wire.network_policies import EncodedPolicies, NamespacePolicies
-from veil.wire.objects import KINDS, namespace_id, object_id
-from veil.wire.peers.patches import Patch, RecentContents
-from veil.wire.peers.services import (
+from veil.base.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.network.network_policies import PolicyTable
+from veil.model.manifest.network.service_faults import ServiceFault, fault_of
+from veil.model.manifest.network.services import Listed, NameTable, WorkloadPorts, opens_unlisted
+from veil.model.manifest.network.sorted_table import SortedTable
+from veil.model.store.ahead import Key
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.network_policies import EncodedPolicies, NamespacePolicies
+from veil.model.wire.objects import KINDS, namespace_id, object_id
+from veil.model.wire.peers.patches import Patch, RecentContents
+from veil.model.wire.peers.services import (
     NAMED_MAX,
     SERVICE_PORTS_MAX,
     SERVICE_WORKLOADS_MAX,
@@ -38,6 +36,8 @@ from veil.wire.peers.services import (
     ServiceWorkload,
     StandbyNames,
 )
+from veil.node.instances.holders import Holders
+from veil.node.peers.standby_names import with_replicas
 
 LISTED_S = 2.0
 """How old a home node's list of names may be. The readiness of replicas is always current."""

@@ -1,4 +1,4 @@
-"""Carries the messages of a joint ceremony for the operator's command (:mod:`veil.ceremony.post`).
+"""Carries the messages of a joint ceremony for the operator's command (:mod:`veil.secrecy.ceremony.post`).
 
 A *post* is one such message, meant for certain members, its *readers*. The node gives each post to its readers, and asks other
 members for theirs when the command says so. It understands none of them, and it stores nothing that a peer sends.
@@ -10,16 +10,16 @@ from contextlib import suppress
 from pathlib import Path
 
 from veil.api.server import bind_private
-from veil.ceremony.post.leftovers import clear_abandoned
-from veil.ceremony.post.local_socket import SOCKET, PostFrame, receive_frame, send_frame
-from veil.ceremony.post.shelf import KEPT_S, PostShelf
-from veil.concurrency.task_set import TaskSet
+from veil.base.concurrency.task_set import TaskSet
+from veil.base.types import PEER_ID_BYTES, Clock, PeerId
+from veil.cluster.mesh.budget import Buckets
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError, WireInvalid
-from veil.mesh.budget import Buckets
-from veil.mesh.ports import Mesh
-from veil.types import PEER_ID_BYTES, Clock, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.peers.posts import PIECE_MESSAGE_MAX_BYTES, QUESTION_MAX_BYTES, PostQuestion
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.posts import PIECE_MESSAGE_MAX_BYTES, QUESTION_MAX_BYTES, PostQuestion
+from veil.secrecy.ceremony.post.leftovers import clear_abandoned
+from veil.secrecy.ceremony.post.local_socket import SOCKET, PostFrame, receive_frame, send_frame
+from veil.secrecy.ceremony.post.shelf import KEPT_S, PostShelf
 
 log = logging.getLogger(__name__)
 

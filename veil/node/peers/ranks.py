@@ -7,8 +7,8 @@ ready: databases tell by a missing name that they are the first.
 
 from collections.abc import Callable, Iterable
 
-from veil.manifest.ending import is_to_end
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.ending import is_to_end
 
 EARLY_NAMES_MAX = 1024
 """How many such names a namespace has on one node. Each takes an address, and applying a Job costs its owner nothing."""

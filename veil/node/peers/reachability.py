@@ -8,15 +8,15 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable
 
+from veil.base.identity import peer_id_text
+from veil.base.types import Clock, PeerId
+from veil.cluster.mesh.addresses import leads_away, parse_place
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
-from veil.identity import peer_id_text
-from veil.mesh.addresses import leads_away, parse_place
-from veil.mesh.ports import Mesh
-from veil.services.state import DIALS_OUT, ServiceAddress
-from veil.store.projection import Projection
-from veil.types import Clock, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.peers.services import ServicePortReply
+from veil.host.services.state import DIALS_OUT, ServiceAddress
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.services import ServicePortReply
 
 log = logging.getLogger(__name__)
 

@@ -4,14 +4,14 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable
 
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.placement.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
 from veil.node.view import NodeView
-from veil.placement.coordinator.notes import RoundSummary
-from veil.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
-from veil.wire.codec import decode, encode
-from veil.wire.placement.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
+from veil.secrecy.placement.coordinator.notes import RoundSummary
 
 log = logging.getLogger(__name__)
 

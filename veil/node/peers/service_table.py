@@ -9,15 +9,15 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from msgspec import structs
 
-from veil.manifest.network.label_index import LabelIndex
-from veil.manifest.network.services import node_ports_of
-from veil.manifest.network.sorted_table import SortedTable
+from veil.base.types import LABEL_WORKLOAD, Obj, PeerId
+from veil.host.services.differences import differences
+from veil.host.services.state import Replica, Service, ServiceBackend
+from veil.model.manifest.network.label_index import LabelIndex
+from veil.model.manifest.network.services import node_ports_of
+from veil.model.manifest.network.sorted_table import SortedTable
+from veil.model.wire.objects import object_id
+from veil.model.wire.peers.services import AliasedWorkload, HeadlessWorkload, NamedService
 from veil.node.peers.ranks import early_names, ranks_of
-from veil.services.differences import differences
-from veil.services.state import Replica, Service, ServiceBackend
-from veil.types import LABEL_WORKLOAD, Obj, PeerId
-from veil.wire.objects import object_id
-from veil.wire.peers.services import AliasedWorkload, HeadlessWorkload, NamedService
 
 
 class ServiceTable:

@@ -12,35 +12,26 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from veil.access.access import Access
-from veil.access.table import Party
+from veil.base.identity import peer_id_text
+from veil.base.types import NamespaceId, Obj, PeerId, namespace_of, public_name, rfc3339
+from veil.cluster.mesh.aside import standing_aside
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import Forbidden, VeilError
-from veil.identity import peer_id_text
-from veil.manifest.ending import is_to_end
-from veil.manifest.network.node_ports import OPENS
-from veil.manifest.network.services import node_ports_of, opens_unlisted
-from veil.mesh.aside import standing_aside
-from veil.mesh.ports import PeerState
-from veil.node.instances import name_conditions
-from veil.node.instances.holders import Holders
-from veil.node.peers.member import LocalMember
-from veil.node.peers.names import KnownNames
-from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
-from veil.node.peers.service_table import ServiceTable
-from veil.node.peers.standby_names import CommitteeView, with_replicas
-from veil.services.gateway_supervisor import NO_ENTRANCE
-from veil.services.pod_addresses import block_at
-from veil.services.state import DIALS_OUT, Space
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import expiry_s, issue_ticket
-from veil.store.names import find_public
-from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import NamespaceId, Obj, PeerId, namespace_of, public_name, rfc3339
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.network_policies import CLOSED
-from veil.wire.objects import KINDS, namespace_id
-from veil.wire.peers.patches import patched
-from veil.wire.peers.services import (
+from veil.host.services.gateway_supervisor import NO_ENTRANCE
+from veil.host.services.pod_addresses import block_at
+from veil.host.services.state import DIALS_OUT, Space
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.tickets import expiry_s, issue_ticket
+from veil.model.manifest.ending import is_to_end
+from veil.model.manifest.network.node_ports import OPENS
+from veil.model.manifest.network.services import node_ports_of, opens_unlisted
+from veil.model.store.names import find_public
+from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.network_policies import CLOSED
+from veil.model.wire.objects import KINDS, namespace_id
+from veil.model.wire.peers.patches import patched
+from veil.model.wire.peers.services import (
     PADDED_BYTES,
     SMALL_PADDED_BYTES,
     NamedService,
@@ -50,7 +41,16 @@ from veil.wire.peers.services import (
     ServicesQuestion,
     encoded_patch,
 )
-from veil.wire.signed import Signed
+from veil.model.wire.signed import Signed
+from veil.node.instances import name_conditions
+from veil.node.instances.holders import Holders
+from veil.node.peers.member import LocalMember
+from veil.node.peers.names import KnownNames
+from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
+from veil.node.peers.service_table import ServiceTable
+from veil.node.peers.standby_names import CommitteeView, with_replicas
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.table import Party
 
 log = logging.getLogger(__name__)
 

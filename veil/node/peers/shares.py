@@ -3,8 +3,8 @@
 from collections import Counter
 from collections.abc import Callable
 
+from veil.base.types import PeerId
 from veil.errors import AlreadyExists, LimitExceeded
-from veil.types import PeerId
 
 
 class MemberSlots:

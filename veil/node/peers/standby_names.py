@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from veil.types import PeerId
-from veil.wire.objects import object_id
-from veil.wire.peers.services import HeldReplica, ReadyReplica, StandbyNames
+from veil.base.types import PeerId
+from veil.model.wire.objects import object_id
+from veil.model.wire.peers.services import HeldReplica, ReadyReplica, StandbyNames
 
 
 class CommitteeView(NamedTuple):

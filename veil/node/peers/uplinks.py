@@ -2,16 +2,16 @@
 
 import asyncio
 
+from veil.base.types import Obj
 from veil.errors import Forbidden, MeshUnavailable
+from veil.host.services.relay import Failed, Stream
+from veil.host.services.state import ServiceAddress
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.host.services.uplink_requests import request_uplink
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import replica_of
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
-from veil.services.relay import Failed, Stream
-from veil.services.state import ServiceAddress
-from veil.services.supervisor import CarrierSupervisor
-from veil.services.uplink_requests import request_uplink
-from veil.types import Obj
 
 ATTACH_S = 20.0
 

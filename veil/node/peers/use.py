@@ -7,18 +7,16 @@ import asyncio
 import logging
 from collections.abc import Collection, Iterable, Sequence
 
-from veil.access.access import Access
-from veil.agent.machine.disk_scans import DiskScans
-from veil.agent.machine.use import Used
-from veil.agent.ports import UseMeter
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import MeshUnavailable, NotFound, VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh
-from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
-from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
-from veil.wire.codec import decode, encode
-from veil.wire.objects import namespace_id
-from veil.wire.peers.use import (
+from veil.host.agent.machine.disk_scans import DiskScans
+from veil.host.agent.machine.use import Used
+from veil.host.agent.ports import UseMeter
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import namespace_id
+from veil.model.wire.peers.use import (
     CONTAINERS_MAX,
     OBJECTS_MAX,
     ContainerFigures,
@@ -28,6 +26,8 @@ from veil.wire.peers.use import (
     UseAnswer,
     UseQuestion,
 )
+from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
+from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
 

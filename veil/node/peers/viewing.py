@@ -10,20 +10,20 @@ import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from veil.access.access import Access
-from veil.access.table import Party
+from veil.base.identity import peer_id_text
+from veil.base.types import Digest, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, Secret, namespace_of
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import Forbidden, Unavailable, VeilError
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh, PeerState
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.organisations import is_among, organisations_for
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.objects import KINDS, Envelope
+from veil.model.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
 from veil.node.instances.reports import InstanceReports
-from veil.objects.contents import Contents
-from veil.store.envelopes import envelope_of
-from veil.store.organisations import is_among, organisations_for
-from veil.store.projection import Projection
-from veil.types import Digest, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, Secret, namespace_of
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import KINDS, Envelope
-from veil.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.table import Party
+from veil.secrecy.objects.contents import Contents
 
 log = logging.getLogger(__name__)
 
@@ -52,7 +52,7 @@ class _NamespaceView:
     """The pages, by the id after which each begins."""
     keys: dict[Digest, bytes] = field(default_factory=dict)
     life: bytes = b""
-    """Tells the namespace whose keys were asked for apart from others that had its name (:mod:`veil.store.name_reuse`)."""
+    """Tells the namespace whose keys were asked for apart from others that had its name (:mod:`veil.model.store.name_reuse`)."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
 
     def workloads(self) -> Iterator[ViewedWorkload]:

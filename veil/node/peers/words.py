@@ -7,14 +7,14 @@ import asyncio
 import logging
 from collections.abc import Callable, Collection, Mapping
 
-from veil.access.access import Access
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Clock, Generation, ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
 from veil.node.instances.reports import InstanceReports
-from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey, namespace_of
-from veil.wire.codec import decode, encode
-from veil.wire.peers.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
+from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
 

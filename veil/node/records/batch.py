@@ -5,9 +5,9 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable
 from functools import cache
 
+from veil.base.types import NamespaceId, Obj
 from veil.errors import Conflict, LimitExceeded, NotFound, VeilError
-from veil.types import NamespaceId, Obj
-from veil.wire.objects import namespace_id
+from veil.model.wire.objects import namespace_id
 
 log = logging.getLogger(__name__)
 

@@ -2,21 +2,21 @@
 
 from collections.abc import Callable
 
-from veil.agent.status import WAITING_FOR_CLAIM
-from veil.manifest.claims import is_terminating
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.steering import DISCARDED, ENDS_WITH, origin_of
+from veil.base.types import Obj
+from veil.host.agent.status import WAITING_FOR_CLAIM
+from veil.model.manifest.claims import is_terminating
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.steering import DISCARDED, ENDS_WITH, origin_of
+from veil.model.rollout.instance import observed_of
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.objects import ObjectStore
+from veil.model.store.projection import Projection
+from veil.model.wire.claims import ClaimAddress, address_at
+from veil.model.wire.objects import KINDS, namespace_id
 from veil.node.records.batch import CompleteView, SharedView, reconcile_each, shared_view
-from veil.objects.claims.uses import instances_using_each
-from veil.objects.claims.writer import ClaimWriter
-from veil.objects.metadata.owners import row_of
-from veil.rollout.instance import observed_of
-from veil.store.envelopes import envelope_of
-from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Obj
-from veil.wire.claims import ClaimAddress, address_at
-from veil.wire.objects import KINDS, namespace_id
+from veil.secrecy.objects.claims.uses import instances_using_each
+from veil.secrecy.objects.claims.writer import ClaimWriter
+from veil.secrecy.objects.metadata.owners import row_of
 
 _IDLE = ("Pending", "Succeeded", "Failed")
 """No program of an Instance runs in these phases. An Instance without a reported phase may have one."""

@@ -7,10 +7,11 @@ gives its replica away.
 
 from collections.abc import Callable, Iterable, Iterator
 
-from veil.manifest.claims import as_own, claims_of, is_terminating, own_volumes, place_of_claim
-from veil.manifest.kubernetes.task_pools import is_task
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.steering import (
+from veil.base.types import Obj
+from veil.model.manifest.claims import as_own, claims_of, is_terminating, own_volumes, place_of_claim
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.steering import (
     BY_CLAIMS,
     ORIGIN,
     PLACES,
@@ -23,21 +24,20 @@ from veil.manifest.steering import (
     restoring_of,
     same_places,
 )
+from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
+from veil.model.store.organisations import is_among, organisations_for
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import KINDS
+from veil.model.wire.steering import APART, is_at
 from veil.node.instances.holders import Holders
 from veil.node.records.batch import reconcile_each
-from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed_directories
-from veil.objects.claims.uses import claims_by_replica, instances_of, running_place
-from veil.objects.claims.views import blocking_claim
-from veil.objects.claims.writer import ClaimWriter
-from veil.rollout.instance import desired_of, observed_of
-from veil.store.envelopes import envelope_of
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.store.organisations import is_among, organisations_for
-from veil.store.projection import Projection
-from veil.types import Obj
-from veil.wire.objects import KINDS
-from veil.wire.steering import APART, is_at
+from veil.secrecy.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed_directories
+from veil.secrecy.objects.claims.uses import claims_by_replica, instances_of, running_place
+from veil.secrecy.objects.claims.views import blocking_claim
+from veil.secrecy.objects.claims.writer import ClaimWriter
 
 
 class ClaimPlaces:

@@ -11,17 +11,17 @@ grows while its template stays: a site whose rules have an error for a minute mu
 
 from collections.abc import Awaitable, Callable
 
-from veil.identity import parse_peer_id
+from veil.base.identity import parse_peer_id
+from veil.base.types import Obj, PeerId
+from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.objects import REPLICAS_MAX
 from veil.node.instances.replicas import instances_of
 from veil.node.records.batch import reconcile_each
-from veil.objects.canonical import Admitted
-from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import find_workload, selected_members, selected_nodes
-from veil.rollout.instance import desired_of, observed_of
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.types import Obj, PeerId
-from veil.wire.objects import REPLICAS_MAX
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.placement.ports import ClusterView
+from veil.secrecy.placement.rules.eligibility import find_workload, selected_members, selected_nodes
 
 
 class ReplicaCounts:

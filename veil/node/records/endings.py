@@ -8,20 +8,20 @@ It also deletes a trial that is left over, because the node that asked the quest
 
 from collections.abc import Awaitable, Callable
 
-from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
-from veil.manifest.kubernetes.once import is_once
-from veil.manifest.kubernetes.task_pools import is_task
+from veil.base.types import Clock, Obj, metadata_of
+from veil.model.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
+from veil.model.manifest.kubernetes.once import is_once
+from veil.model.manifest.kubernetes.task_pools import is_task
+from veil.model.rollout.instance import desired_of
+from veil.model.rollout.runs import LABEL_CRONJOB, run_name, run_of
+from veil.model.rollout.trial_limits import TRIAL_LIFE_MAX_S
+from veil.model.rollout.work import ALL_SUCCEEDED, result
+from veil.model.store.names import object_of
+from veil.model.store.objects import ObjectStore
 from veil.node.instances.replicas import instances_of
 from veil.node.records.batch import reconcile_each
-from veil.objects.canonical import Admitted
-from veil.objects.metadata.finalizers import finalizers_of
-from veil.rollout.instance import desired_of
-from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
-from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
-from veil.rollout.work import ALL_SUCCEEDED, result
-from veil.store.names import object_of
-from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, metadata_of
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.metadata.finalizers import finalizers_of
 
 
 class Endings:

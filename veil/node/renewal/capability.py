@@ -4,13 +4,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
-from veil.ceremony.unattended.process import deal_in_child
-from veil.chain.later_blocks import LaterBlocks
-from veil.chain.ports import Finality
-from veil.fhe.evaluation import installed
-from veil.members_chain.status import ask_for_block
-from veil.mesh.ports import Handler
+from veil.cluster.chain.later_blocks import LaterBlocks
+from veil.cluster.chain.ports import Finality
+from veil.cluster.members_chain.status import ask_for_block
+from veil.cluster.mesh.ports import Handler
 from veil.node.conditions.health import Condition
 from veil.node.epochs.budget import limit_by
 from veil.node.epochs.keeper import SHARE_LOST
@@ -21,6 +18,9 @@ from veil.node.renewal.ports import OwnKeys
 from veil.node.renewal.renewer import SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
 from veil.node.renewal.writes import RegistryWrites
+from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome
+from veil.secrecy.ceremony.unattended.process import deal_in_child
+from veil.secrecy.fhe.evaluation import installed
 
 
 class RenewalCapability(Capability):

@@ -11,15 +11,15 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
-from veil.concurrency.loops import Backoff
+from veil.base.concurrency.loops import Backoff
+from veil.model.wire.peers.key_renewal import BegunRenewal
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.peers.member import LocalMember
 from veil.node.renewal import verdicts
 from veil.node.renewal.ledger import RenewalLedger
 from veil.node.renewal.ports import RenewalMachine
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
-from veil.wire.peers.key_renewal import BegunRenewal
+from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome
 
 STARTS_MAX = 12
 """How often a dealer is started for one ceremony. No start is spent while another dealer's node is away."""

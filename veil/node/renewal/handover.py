@@ -3,15 +3,15 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from veil.ceremony.epoch_admin import left_behind
+from veil.base.types import Epoch, ObjectId, namespace_of
+from veil.model.store.rows import EpochRow
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.peers.member import LocalMember
 from veil.node.renewal import verdicts
 from veil.node.renewal.ports import EpochWrites
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
-from veil.store.rows import EpochRow
-from veil.types import Epoch, ObjectId, namespace_of
+from veil.secrecy.ceremony.epoch_admin import left_behind
 
 SETTLE_S = 20.0
 SETTLE_PER_NODE_S = 1.0

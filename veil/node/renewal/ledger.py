@@ -11,13 +11,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.types import Clock
 from veil.errors import StorageUnavailable, WireInvalid
-from veil.types import Clock
-from veil.wire.codec import decode, encode
-from veil.wire.dealers import TWIN_RUNS
-from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan, RenewalRecord, StandingConsent
-from veil.wire.policy import DAY_S
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.dealers import TWIN_RUNS
+from veil.model.wire.peers.key_renewal import BegunRenewal, RenewalPlan, RenewalRecord, StandingConsent
+from veil.model.wire.policy import DAY_S
 
 FOLDER = "renewal"
 

@@ -7,20 +7,20 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from veil import __version__
-from veil.ceremony.joint.limits import DEALERS_MAX, RUNS_DEFAULT
-from veil.ceremony.keyplan import ENCODING, KeyPlan, revised
+from veil.base.types import Address, PeerId
 from veil.errors import Refused
-from veil.fhe.encoding import Encoding
+from veil.model.store.projection import Projection
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import digest
+from veil.model.wire.compatibility import ANY_VERSION, Release
+from veil.model.wire.dealers import TWIN_RUNS, JointKeyEpoch, TwinKeyEpoch, allows_twins, dealers_of
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, RenewalPlan
 from veil.node.epochs.quorum import hands_over
-from veil.placement.promises import OrganisationOf
-from veil.store.projection import Projection
-from veil.store.rows import NodeRow
-from veil.types import Address, PeerId
-from veil.wire.codec import digest
-from veil.wire.compatibility import ANY_VERSION, Release
-from veil.wire.dealers import TWIN_RUNS, JointKeyEpoch, TwinKeyEpoch, allows_twins, dealers_of
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, RenewalPlan
+from veil.secrecy.ceremony.joint.limits import DEALERS_MAX, RUNS_DEFAULT
+from veil.secrecy.ceremony.keyplan import ENCODING, KeyPlan, revised
+from veil.secrecy.fhe.encoding import Encoding
+from veil.secrecy.placement.promises import OrganisationOf
 
 DEALERS_WANTED = 3
 """How many organisations deal: this many, or as many as the threshold if that is more."""

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
-from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome
-from veil.types import Epoch, PeerId
-from veil.wire.nodes import KeyEpoch
+from veil.base.types import Epoch, PeerId
+from veil.model.wire.nodes import KeyEpoch
+from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome
 
 
 class OwnKeys(NamedTuple):

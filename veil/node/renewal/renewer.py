@@ -7,11 +7,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from veil.ceremony.dealing import next_number
-from veil.ceremony.keyplan import KeyPlan, read_plan
+from veil.base.types import Digest, PeerId
 from veil.errors import VeilError
-from veil.fhe.encoding import parse_encoding
-from veil.manifest.bundled import bundled_plan
+from veil.model.manifest.bundled import bundled_plan
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.dealers import decode_epoch
+from veil.model.wire.peers.key_renewal import BegunRenewal, MembershipTerms, RenewalPlan, RenewalStatus, StandingConsent
+from veil.model.wire.policy import least_version_in
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.budget import WARN_PART
 from veil.node.epochs.consent_files import ConsentFiles
@@ -22,12 +24,10 @@ from veil.node.renewal.plan import NoPlan, PlanFacts, first_plan, next_plan, old
 from veil.node.renewal.ports import EpochWrites, OwnKeys, RenewalMachine
 from veil.node.renewal.seat import OwnSeat
 from veil.node.renewal.statuses import CommitteeStatuses, ask_committee
-from veil.placement.promises import organisation_in
-from veil.types import Digest, PeerId
-from veil.wire.codec import digest, encode
-from veil.wire.dealers import decode_epoch
-from veil.wire.peers.key_renewal import BegunRenewal, MembershipTerms, RenewalPlan, RenewalStatus, StandingConsent
-from veil.wire.policy import least_version_in
+from veil.secrecy.ceremony.dealing import next_number
+from veil.secrecy.ceremony.keyplan import KeyPlan, read_plan
+from veil.secrecy.fhe.encoding import parse_encoding
+from veil.secrecy.placement.promises import organisation_in
 
 log = logging.getLogger(__name__)
 

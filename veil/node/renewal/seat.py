@@ -10,12 +10,12 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from veil.ceremony.committee import sign_report
-from veil.ceremony.joint.files import CeremonyFiles, unfinished_epoch
-from veil.ceremony.post.leftovers import STATE
-from veil.ceremony.sealing_keys import SealingKeys
+from veil.base.types import Digest, Epoch, PeerId
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import NotFound, Untrusted
-from veil.mesh.blobs import BlobStore
+from veil.model.wire.dealers import TWIN_RUNS, decode_epoch
+from veil.model.wire.peers.consents import OperatorConsent
+from veil.model.wire.peers.key_renewal import BegunRenewal, RenewalPlan
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.peers.member import LocalMember
@@ -25,10 +25,10 @@ from veil.node.renewal.ledger import UNUSUAL_MAX, RenewalGrounds, RenewalLedger
 from veil.node.renewal.ports import RenewalMachine
 from veil.node.renewal.statuses import CommitteeStatuses, name_in
 from veil.node.renewal.usability import older_nodes, planned_epoch
-from veil.types import Digest, Epoch, PeerId
-from veil.wire.dealers import TWIN_RUNS, decode_epoch
-from veil.wire.peers.consents import OperatorConsent
-from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan
+from veil.secrecy.ceremony.committee import sign_report
+from veil.secrecy.ceremony.joint.files import CeremonyFiles, unfinished_epoch
+from veil.secrecy.ceremony.post.leftovers import STATE
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 DEALERS_STAYING_MIN = 2
 """In a founded cluster a new ceremony may follow an unfinished one if this many of its dealers stay.

@@ -5,19 +5,19 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-from veil.ceremony.committee import read_report
+from veil.base.identity import peer_id_text
+from veil.base.types import DIGEST_BYTES, PeerId
+from veil.cluster.mesh.ports import Mesh
 from veil.errors import Untrusted, VeilError
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, digest
+from veil.model.wire.nodes import KeyEpoch, SealingReport
+from veil.model.wire.peers.key_renewal import RenewalPlan, RenewalStatus
+from veil.model.wire.policy import DECISIONS_PER_CANDIDATE, read_policy
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.renewal import verdicts
-from veil.placement.promises import organisation_in
-from veil.store.projection import Projection
-from veil.types import DIGEST_BYTES, PeerId
-from veil.wire.codec import decode, digest
-from veil.wire.nodes import KeyEpoch, SealingReport
-from veil.wire.peers.key_renewal import RenewalPlan, RenewalStatus
-from veil.wire.policy import DECISIONS_PER_CANDIDATE, read_policy
+from veil.secrecy.ceremony.committee import read_report
+from veil.secrecy.placement.promises import organisation_in
 
 KEY_RENEWAL = "key-renewal/1"
 DEADLINE_S = 3.0

@@ -1,14 +1,14 @@
 """Checks that a new epoch is the planned one, and that every node can use it."""
 
+from veil.base.types import Digest
 from veil.errors import Untrusted
+from veil.model.wire import compatibility
+from veil.model.wire.dealers import check_dealers, dealers_of, decode_epoch
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.key_renewal import RenewalPlan
+from veil.model.wire.policy import least_version_in
+from veil.model.wire.presence import knows
 from veil.node.peers.member import LocalMember
-from veil.types import Digest
-from veil.wire import compatibility
-from veil.wire.dealers import check_dealers, dealers_of, decode_epoch
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.key_renewal import RenewalPlan
-from veil.wire.policy import least_version_in
-from veil.wire.presence import knows
 
 
 async def planned_epoch(member: LocalMember, plan: RenewalPlan, made: bytes) -> KeyEpoch:

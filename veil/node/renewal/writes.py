@@ -4,15 +4,15 @@ from contextlib import suppress
 from dataclasses import astuple, dataclass
 from typing import Any
 
-from veil.chain.client import RegistryChain
-from veil.chain.organisations.council import Council
-from veil.chain.records import EpochDigests, role_id
+from veil.base.types import Address, Epoch, PeerId
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.organisations.council import Council
+from veil.cluster.chain.records import EpochDigests, role_id
 from veil.errors import Conflict
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import digest
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.renewal.plan import seats_in
-from veil.store.projection import Projection
-from veil.types import Address, Epoch, PeerId
-from veil.wire.codec import digest
-from veil.wire.nodes import KeyEpoch
 
 
 @dataclass(frozen=True, slots=True)

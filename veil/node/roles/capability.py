@@ -4,18 +4,18 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
-from veil.access.authorizer import Authorizer, RolesInEffect
-from veil.access.role_book import RoleBook
-from veil.access.roles import BINDING_KINDS, ROLE_KINDS
 from veil.api.guests import GUEST
 from veil.api.sources import ApiSources
+from veil.base.types import Address
+from veil.cluster.mesh.ports import Handler
 from veil.errors import Unavailable
-from veil.mesh.ports import Handler
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.roles.organisation import OwnOrganisation
 from veil.node.roles.sharing import ROLES, RoleSharing
-from veil.types import Address
+from veil.secrecy.access.authorizer import Authorizer, RolesInEffect
+from veil.secrecy.access.role_book import RoleBook
+from veil.secrecy.access.roles import BINDING_KINDS, ROLE_KINDS
 
 LOOP = "roles"
 SYNC_S = 3.0

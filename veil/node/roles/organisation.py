@@ -2,16 +2,16 @@
 
 from collections.abc import Callable
 
-from veil.access.access import Access
-from veil.access.rules import ApiAction
-from veil.access.table import SUBRESOURCES, Content, reads
 from veil.api.kinds import KINDS as SERVED
-from veil.chain.records import Right
-from veil.store.envelopes import envelope_of
-from veil.store.projection import Projection
-from veil.store.rows import ObjectRow
-from veil.types import Address, PeerId
-from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.base.types import Address, PeerId
+from veil.cluster.chain.records import Right
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.projection import Projection
+from veil.model.store.rows import ObjectRow
+from veil.model.wire.objects import KINDS, namespace_id, object_id
+from veil.secrecy.access.access import Access
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.access.table import SUBRESOURCES, Content, reads
 
 _WRITES = ("create", "update", "patch", "delete", "deletecollection")
 _ANCHORED = {(kind.resource.group, kind.resource.plural) for kind in SERVED if kind.anchored} | {("", "pods")}

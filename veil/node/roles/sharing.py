@@ -8,15 +8,15 @@ import logging
 import math
 from collections.abc import Callable
 
-from veil.access.role_book import RoleBook
+from veil.base.identity import peer_id_text
+from veil.base.types import Clock, PeerId
+from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import LimitExceeded, VeilError, WireInvalid
-from veil.identity import peer_id_text
-from veil.mesh.ports import Mesh, PeerState
-from veil.types import Clock, PeerId
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.peers.roles import RolesAnswer, RolesQuestion
-from veil.wire.presence import knows
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.peers.roles import RolesAnswer, RolesQuestion
+from veil.model.wire.presence import knows
+from veil.secrecy.access.role_book import RoleBook
 
 log = logging.getLogger(__name__)
 

@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
 
+from veil.api.signin.sign_ins import UPKEEP_S, SignIns
 from veil.api.sources import ApiSources
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.signin.sign_ins import UPKEEP_S, SignIns
 
 
 class SignInCapability(Capability):

@@ -3,14 +3,14 @@
 from collections.abc import Mapping
 from functools import partial
 
-from veil.mesh.ports import Handler
+from veil.cluster.mesh.ports import Handler
+from veil.model.wire.peers.updates import OBJECT_KEYS
 from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.updates.fetching import UpdateFetcher
 from veil.node.updates.giving import KeyGiver
 from veil.node.updates.keeper import DepositKeeper
-from veil.wire.peers.updates import OBJECT_KEYS
 
 FETCH_S, DEPOSITS_S, DEPOSITS_REST_S, SWEEP_S = 1.0, 30.0, 1.0, 60.0
 KEYS_SWEEP_S = 600.0

@@ -3,21 +3,21 @@
 import asyncio
 import logging
 
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.types import NamespaceId, PeerId, Secret
 from veil.errors import VeilError
-from veil.manifest.references import values_of
+from veil.model.manifest.references import values_of
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.rows import ObjectRow
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
 from veil.node.parts.capability import CoreParts
 from veil.node.parts.later_parts import Duty
-from veil.placement.log.leaves import key_of
-from veil.store.envelopes import envelope_of
-from veil.store.rows import ObjectRow
-from veil.types import NamespaceId, PeerId, Secret
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode
-from veil.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
-from veil.wire.placement.rounds import Renew
+from veil.secrecy.placement.log.leaves import key_of
 
 log = logging.getLogger(__name__)
 

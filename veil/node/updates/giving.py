@@ -9,24 +9,24 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from veil.base.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.errors import VeilError
-from veil.manifest.references import Objects, changeable_references, sealed_generation
+from veil.model.manifest.references import Objects, changeable_references, sealed_generation
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.names import find_stored
+from veil.model.wire import compatibility
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import KINDS
+from veil.model.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
 from veil.node.homes.shared_box import lock_box
 from veil.node.parts.capability import CoreParts
-from veil.objects import revisions
-from veil.placement.holder import Holder
-from veil.placement.log.leaves import key_of
-from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
-from veil.store.envelopes import envelope_of
-from veil.store.names import find_stored
-from veil.types import Digest, Obj, ObjectId, PeerId, namespace_of
-from veil.wire import compatibility
-from veil.wire.codec import decode, encode
-from veil.wire.objects import KINDS
-from veil.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
-from veil.wire.placement.rounds import Renew
+from veil.secrecy.objects import revisions
+from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.log.leaves import key_of
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload
 
 log = logging.getLogger(__name__)
 

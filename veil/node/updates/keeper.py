@@ -7,17 +7,17 @@ during an outage would start with the values that were sealed into its template.
 import asyncio
 from pathlib import Path
 
-from veil.durable import replace_file
+from veil.base.durable import replace_file
+from veil.base.types import ObjectId, PeerId
+from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden, Unavailable
-from veil.mesh.ports import Handler
+from veil.model.wire.codec import decode
+from veil.model.wire.objects import KINDS
+from veil.model.wire.peers.updates import KEYS_DEPOSIT, STANDBY_KEYS, KeysDeposit, ObjectKeysQuestion
+from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import alive_among
 from veil.node.parts.capability import CoreParts
-from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
-from veil.types import ObjectId, PeerId
-from veil.wire.codec import decode
-from veil.wire.objects import KINDS
-from veil.wire.peers.updates import KEYS_DEPOSIT, STANDBY_KEYS, KeysDeposit, ObjectKeysQuestion
-from veil.wire.placement.rounds import Renew
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload
 
 FOLDER = "standby-keys"
 

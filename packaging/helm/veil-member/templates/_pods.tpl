@@ -1,6 +1,6 @@
 {{/* Names are fixed, because a namespace holds one node. */}}
 
-{{/* The labels of an object; the argument is its role, as in veil/pods/marks.py. */}}
+{{/* The labels of an object; the argument is its role, as in veil/features/kubernetes_member/marks.py. */}}
 {{- define "veil.labels" -}}
 app.kubernetes.io/name: veil
 veil.dev/role: {{ . }}

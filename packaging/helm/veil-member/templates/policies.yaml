@@ -10,7 +10,7 @@ spec:
       - {key: veil.dev/role, operator: In, values: [instance, trial, placeholder]}
   policyTypes: [Ingress, Egress]
 ---
-# Instances reach the gateway's ports (veil/services/routes.py), and no pod reaches the node's API.
+# Instances reach the gateway's ports (veil/host/services/routes.py), and no pod reaches the node's API.
 # The kubelet's probes and `kubectl port-forward` are not subject to policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

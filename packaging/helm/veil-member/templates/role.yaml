@@ -4,7 +4,7 @@ metadata:
   name: veil
   labels: {{- include "veil.labels" "node" | nindent 4 }}
 ---
-# veil/pods/rights.py says what each right is for. A Role gives none outside of its namespace.
+# veil/features/kubernetes_member/rights.py says what each right is for. A Role gives none outside of its namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -15,7 +15,7 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT
 from tests.e2e.data.steps import manifests
 from tests.e2e.data.steps.model import RESTART, App, Outcome, Step
 from tests.e2e.data.steps.play import Sight, sight_of
-from veil.types import Obj
+from veil.base.types import Obj
 
 HELM = shutil.which("helm") or shutil.which("helm", path=str(ROOT / ".setup/clients/helm/bin"))
 _INDEX = "apps.kubernetes.io/pod-index"

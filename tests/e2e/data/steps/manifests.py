@@ -1,7 +1,7 @@
 """Writes the model's manifests as Kubernetes objects, the same for every cluster."""
 
 from tests.e2e.data.steps.model import App, Manifest, Step
-from veil.types import Obj
+from veil.base.types import Obj
 
 BACKUP_SECRET = "steps-copies"
 _BACKUP = {"veil.dev/backup": "weekly", "veil.dev/backup-secret": BACKUP_SECRET}

@@ -11,7 +11,7 @@ from tests.e2e.data.steps.model import App, Step
 from tests.e2e.data.steps.play import POLL_S, STEP_S
 from tests.integration.gitops.git_servers import Work
 from tests.waiting import until
-from veil.types import Obj
+from veil.base.types import Obj
 
 _ASKS = "PruneNeedsConfirmation"
 

@@ -9,8 +9,8 @@ from typing import Protocol
 from tests.e2e.data.steps.model import App, Outcome, Step
 from tests.e2e.data.steps.walks import Turn, Walk
 from tests.slowness import SLOWDOWN
+from veil.base.types import Obj
 from veil.errors import VeilError
-from veil.types import Obj
 
 STEP_S = 60 * SLOWDOWN
 """How long a step may take to have its effect."""

@@ -19,8 +19,8 @@ from tests.e2e.data.steps.play import play
 from tests.e2e.data.steps.walks import occurring, walks
 from tests.seeds import GIVEN, seed_or
 from tests.waiting import eventually
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.store.backups.records import rules_name, state_name
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.store.backups.records import rules_name, state_name
 
 SEED = seed_or(216)
 """The usual one has every kind of step."""

@@ -7,11 +7,11 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.integration.chain.deployed import Deployed
-from veil.chain import later_blocks
-from veil.chain.endpoints import finality
-from veil.chain.endpoints.rpc import Header
-from veil.chain.later_blocks import AT_ONCE_S, STILL_S, LaterBlocks
-from veil.chain.ports import Finality
+from veil.cluster.chain import later_blocks
+from veil.cluster.chain.endpoints import finality
+from veil.cluster.chain.endpoints.rpc import Header
+from veil.cluster.chain.later_blocks import AT_ONCE_S, STILL_S, LaterBlocks
+from veil.cluster.chain.ports import Finality
 from veil.errors import ConfigInvalid, Refused
 
 pytestmark = pytest.mark.chain

@@ -5,11 +5,11 @@ from functools import partial
 import pytest
 
 from tests.integration.chain.conformance.setting import NAMESPACE, PROOF, SPACE, Bench, advance_to, digest, join, peer, replay
-from veil.chain.administration import TURN_S
-from veil.chain.ports import NodeRegistered, NodeStatus, OrganisationChanged, OtherEvent, RightsEnded
-from veil.chain.records import NamespaceOwner, Right, role_address, role_id
+from veil.base.types import Generation, PeerId, Shard
+from veil.cluster.chain.administration import TURN_S
+from veil.cluster.chain.ports import NodeRegistered, NodeStatus, OrganisationChanged, OtherEvent, RightsEnded
+from veil.cluster.chain.records import NamespaceOwner, Right, role_address, role_id
 from veil.errors import Conflict, Forbidden, NotYet
-from veil.types import Generation, PeerId, Shard
 
 HALF = SPACE[:16]
 

@@ -1,8 +1,8 @@
 """Following the events: finality, cursors and reorganisations."""
 
 from tests.integration.chain.conformance.setting import WEB, WORKLOAD, Bench, View, caught_up, fill, replay, until
-from veil.chain.ports import EMPTY_HEAD, Finality, ObjectApplied, RegistryHead
-from veil.types import Generation
+from veil.base.types import Generation
+from veil.cluster.chain.ports import EMPTY_HEAD, Finality, ObjectApplied, RegistryHead
 
 
 async def follow_and_finality(bench: Bench) -> None:

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.conformance.setting import TERMS, Bench, digest, join
-from veil.chain.administration import TERMS_NOTICE_S
-from veil.chain.ports import NodeStatus
+from veil.base.types import PeerId, Shard
+from veil.cluster.chain.administration import TERMS_NOTICE_S
+from veil.cluster.chain.ports import NodeStatus
 from veil.errors import Conflict, Forbidden, InvalidInput, Refused
-from veil.types import PeerId, Shard
 
 ABOUT: dict[str, Any] = {"evidence": digest("evidence"), "bond_wei": TERMS.dispute_bond_wei}
 

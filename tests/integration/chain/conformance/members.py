@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from tests.integration.chain.conformance.setting import PROOF, Bench, advance_to, digest, join, peer, replay
-from veil.chain.administration import TURN_S
-from veil.chain.ports import (
+from veil.base.types import Shard
+from veil.cluster.chain.administration import TURN_S
+from veil.cluster.chain.ports import (
     NodeMarkedDown,
     NodeMarkedUp,
     NodeRegistered,
@@ -15,8 +16,7 @@ from veil.chain.ports import (
     PlacementsAppended,
 )
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound
-from veil.types import Shard
-from veil.wire.merkle import proof_of, root_of
+from veil.model.wire.merkle import proof_of, root_of
 
 
 async def membership(bench: Bench) -> None:

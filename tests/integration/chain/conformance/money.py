@@ -9,18 +9,18 @@ from eth_hash.auto import keccak
 
 from tests.doubles.chain.liability import note_subject
 from tests.integration.chain.conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
-from veil.chain.governance.disputes import read_disputes
-from veil.chain.ports import (
+from veil.base.types import Digest, Shard
+from veil.cluster.chain.governance.disputes import read_disputes
+from veil.cluster.chain.ports import (
     DisputeClosed,
     DisputeOpened,
     EvidenceAdded,
     NodeStatus,
     NodeStatusChanged,
 )
-from veil.chain.records import DisputeStatus
+from veil.cluster.chain.records import DisputeStatus
 from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound
-from veil.types import Digest, Shard
-from veil.wire.merkle import proof_of, root_of
+from veil.model.wire.merkle import proof_of, root_of
 
 
 async def stakes_and_payments(bench: Bench) -> None:

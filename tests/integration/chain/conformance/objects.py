@@ -8,7 +8,8 @@ from eth_hash.auto import keccak
 
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.integration.chain.conformance.setting import DEMAND, NAMESPACE, SPACE, WEB, WORKLOAD, Bench, digest, join, replay
-from veil.chain.ports import (
+from veil.base.types import Digest, Epoch, Generation
+from veil.cluster.chain.ports import (
     EpochPublished,
     EpochRetired,
     ImageCommitted,
@@ -18,11 +19,10 @@ from veil.chain.ports import (
     ObjectDeleted,
     PolicyChanged,
 )
-from veil.chain.records import EpochRecord, EpochStatus, ObjectState, Right
+from veil.cluster.chain.records import EpochRecord, EpochStatus, ObjectState, Right
 from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, Refused
-from veil.types import Digest, Epoch, Generation
-from veil.wire.merkle import proof_of, root_of
-from veil.wire.objects import object_id
+from veil.model.wire.merkle import proof_of, root_of
+from veil.model.wire.objects import object_id
 
 
 async def object_lifecycle(bench: Bench) -> None:

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from tests.integration.chain.conformance.setting import NAMESPACE, SPACE, WEB, WORKLOAD, Bench, join, peer, replay
-from veil.chain.administration import PAUSE_MAX_S
-from veil.chain.ports import (
+from veil.base.types import Generation
+from veil.cluster.chain.administration import PAUSE_MAX_S
+from veil.cluster.chain.ports import (
     AccessChanged,
     DecisionLimitChanged,
     HomePeersChanged,
@@ -14,10 +15,9 @@ from veil.chain.ports import (
     OtherEvent,
     RoleChanged,
 )
-from veil.chain.records import Right, role_address, role_id
+from veil.cluster.chain.records import Right, role_address, role_id
 from veil.errors import Forbidden, LimitExceeded, NotFound, Refused
-from veil.types import Generation
-from veil.wire.objects import KINDS, object_id
+from veil.model.wire.objects import KINDS, object_id
 
 
 async def rights_owners_and_limits(bench: Bench) -> None:

@@ -7,11 +7,21 @@ from typing import Protocol
 
 from tests.doubles.chain.registry import FakeChain
 from tests.waiting import ENOUGH_S
-from veil.chain.client import RegistryChain
-from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, Registry, RegistryHead, Rollback
-from veil.chain.records import StakeTerms
-from veil.types import Digest, Generation, PeerId
-from veil.wire.objects import KINDS, object_id
+from veil.base.types import Digest, Generation, PeerId
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.ports import (
+    EMPTY_HEAD,
+    Block,
+    BlockEvents,
+    ChainEvent,
+    Finality,
+    Finalized,
+    Registry,
+    RegistryHead,
+    Rollback,
+)
+from veil.cluster.chain.records import StakeTerms
+from veil.model.wire.objects import KINDS, object_id
 
 WORKLOAD, NAMESPACE, DEMAND = KINDS["Workload"], KINDS["Namespace"], KINDS["Demand"]
 SPACE = object_id("default", "")

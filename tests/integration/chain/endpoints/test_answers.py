@@ -13,9 +13,9 @@ from aiohttp import web
 
 from tests.integration.chain.clients import PROFILES, Profile, answering
 from tests.integration.chain.liar import batch_refusal
-from veil.chain.endpoints import refusals
-from veil.chain.endpoints import rpc as module
-from veil.chain.endpoints.rpc import AskedTooOften, Rpc, RpcRefused
+from veil.cluster.chain.endpoints import refusals
+from veil.cluster.chain.endpoints import rpc as module
+from veil.cluster.chain.endpoints.rpc import AskedTooOften, Rpc, RpcRefused
 from veil.errors import ChainUnavailable
 
 pytestmark = pytest.mark.chain

@@ -9,17 +9,17 @@ import pytest
 
 from tests.integration.chain.liar import liar
 from tests.waiting import until
-from veil.chain.client import RegistryChain
-from veil.chain.endpoints import failover as module
-from veil.chain.events import logs
-from veil.chain.events.history import read_registry
-from veil.chain.events.pace import PollIntervals
-from veil.chain.events.projector import follow
-from veil.chain.ports import RegistryHead
+from veil.base.types import Generation
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.endpoints import failover as module
+from veil.cluster.chain.events import logs
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.events.pace import PollIntervals
+from veil.cluster.chain.events.projector import follow
+from veil.cluster.chain.ports import RegistryHead
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
-from veil.store.projection import Projection
-from veil.types import Generation
-from veil.wire.objects import object_id
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
 SPACE = object_id("default", "")

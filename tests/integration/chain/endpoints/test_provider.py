@@ -9,11 +9,11 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from eth_abi.abi import encode as abi_encode
 
-from veil.chain.contract import Contract, calldata, routine_calldata
-from veil.chain.endpoints.failover import Endpoints
-from veil.chain.queries import code_at
+from veil.base.types import Address
+from veil.cluster.chain.contract import Contract, calldata, routine_calldata
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.queries import code_at
 from veil.errors import ChainUnavailable, Refused
-from veil.types import Address
 
 pytestmark = pytest.mark.chain
 

@@ -4,14 +4,14 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.governance.upgrades import now_s_of
-from veil.chain.organisations.council import Council
-from veil.chain.organisations.founding import FoundedRegistry, Founder, found_registry
-from veil.chain.organisations.requests import JoinKind, JoinRequest, JoinTerms, sign_request
-from veil.chain.transactions.signer import LocalSigner
-from veil.identity import Identity
+from veil.base.identity import Identity
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.governance.upgrades import now_s_of
+from veil.cluster.chain.organisations.council import Council
+from veil.cluster.chain.organisations.founding import FoundedRegistry, Founder, found_registry
+from veil.cluster.chain.organisations.requests import JoinKind, JoinRequest, JoinTerms, sign_request
+from veil.cluster.chain.transactions.signer import LocalSigner
 
 
 @dataclass

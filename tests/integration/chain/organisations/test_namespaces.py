@@ -7,24 +7,24 @@ from pathlib import Path
 import pytest
 
 from tests.integration.chain.organisations.founded import Machine, founded_on
-from tests.unit.founding.lines import CHARTER
-from veil.chain.devchain import DevChain
-from veil.chain.events.history import read_registry
-from veil.chain.governance.upgrades import call_by_timelock
-from veil.chain.organisations.voting import vote_instead
-from veil.chain.transactions.signer import LocalSigner
+from tests.unit.node.founding.lines import CHARTER
+from veil.base.identity import Identity
+from veil.base.settings.loading import write_settings
+from veil.base.types import Generation
 from veil.cli.founding.machine import NewMachine
-from veil.founding.answers import OperatorAnswers
-from veil.identity import Identity
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.governance.upgrades import call_by_timelock
+from veil.cluster.chain.organisations.voting import vote_instead
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.store.journal import Binding
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import KINDS, Body, Envelope, Resources, namespace_id, object_id
+from veil.node.founding.answers import OperatorAnswers
 from veil.node.instances.claims import kept_data
 from veil.node.instances.replicas import desired_instances
 from veil.node.view import NodeView
-from veil.placement.rules.eligibility import find_workload
-from veil.settings.loading import write_settings
-from veil.store.journal import Binding
-from veil.types import Generation
-from veil.wire.codec import encode
-from veil.wire.objects import KINDS, Body, Envelope, Resources, namespace_id, object_id
+from veil.secrecy.placement.rules.eligibility import find_workload
 
 pytestmark = pytest.mark.chain
 

@@ -10,22 +10,22 @@ import pytest
 
 from tests.integration.chain.deployed import Deployed
 from tests.integration.chain.organisations.founded import Founded, founded_on
-from veil.access.access import Access
-from veil.chain.devchain import DevChain
-from veil.chain.events.history import read_registry
-from veil.chain.governance.deploy import ADMIN, BLOCK_GAS_MIN
-from veil.chain.governance.upgrades import status
-from veil.chain.organisations import requests
-from veil.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
-from veil.chain.organisations.requests import JoinKind, JoinRequest
-from veil.chain.records import InvitationStatus, Right
-from veil.chain.transactions.sender import Sender
-from veil.channel.contract import channel_creation, check_channel
+from veil.base.identity import Identity
+from veil.base.types import Generation
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.governance.deploy import ADMIN, BLOCK_GAS_MIN
+from veil.cluster.chain.governance.upgrades import status
+from veil.cluster.chain.organisations import requests
+from veil.cluster.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
+from veil.cluster.chain.organisations.requests import JoinKind, JoinRequest
+from veil.cluster.chain.records import InvitationStatus, Right
+from veil.cluster.chain.transactions.sender import Sender
+from veil.cluster.channel.contract import channel_creation, check_channel
 from veil.errors import Conflict, Forbidden, Untrusted
-from veil.identity import Identity
-from veil.types import Generation
-from veil.wire.objects import KINDS, namespace_id, object_id
-from veil.wire.policy import read_policy
+from veil.model.wire.objects import KINDS, namespace_id, object_id
+from veil.model.wire.policy import read_policy
+from veil.secrecy.access.access import Access
 
 pytestmark = pytest.mark.chain
 

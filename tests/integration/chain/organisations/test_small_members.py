@@ -9,25 +9,25 @@ import pytest
 from tests.doubles.mesh.network import FakeNetwork
 from tests.doubles.ports import free_port
 from tests.integration.chain.organisations.founded import Founded, founded_on
-from tests.unit.founding.lines import CHARTER
+from tests.unit.node.founding.lines import CHARTER
 from tests.waiting import until
-from veil.chain.client import RegistryChain
-from veil.chain.devchain import DevChain
-from veil.chain.events.history import keep_up, read_registry
-from veil.chain.organisations.requests import JoinKind
-from veil.concurrency.task_set import cancel_and_wait
+from veil.base.concurrency.task_set import cancel_and_wait
+from veil.base.types import PeerId
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.events.history import keep_up, read_registry
+from veil.cluster.chain.organisations.requests import JoinKind
+from veil.cluster.light_client.calls import RpcCall, pack_calls, pack_outcomes, unpack_calls, unpack_outcomes
+from veil.cluster.light_client.client import LightClient
+from veil.cluster.light_client.seat import SeatAnswers
+from veil.cluster.light_client.sources import read_sources
 from veil.errors import Untrusted
-from veil.founding.answers import OperatorAnswers
-from veil.founding.approval import OwnCluster, approve_heard, requests_of
-from veil.founding.words import six_words
-from veil.light_client.calls import RpcCall, pack_calls, pack_outcomes, unpack_calls, unpack_outcomes
-from veil.light_client.client import LightClient
-from veil.light_client.seat import SeatAnswers
-from veil.light_client.sources import read_sources
-from veil.store.projection import Projection
-from veil.types import PeerId
-from veil.wire.codec import encode
-from veil.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL, ChainSource, ChainSources, ChainTip
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import encode
+from veil.model.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL, ChainSource, ChainSources, ChainTip
+from veil.node.founding.answers import OperatorAnswers
+from veil.node.founding.approval import OwnCluster, approve_heard, requests_of
+from veil.node.founding.words import six_words
 
 pytestmark = pytest.mark.chain
 

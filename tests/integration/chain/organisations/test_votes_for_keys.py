@@ -8,12 +8,12 @@ from msgspec.structs import replace
 
 from tests.integration.chain.organisations.founded import founded_on
 from tests.unit.node.epochs.published import others, published
-from veil.chain.devchain import DevChain
-from veil.chain.events.history import read_registry
-from veil.chain.records import EpochDigests
+from veil.base.types import Epoch
+from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.records import EpochDigests
+from veil.model.wire.codec import digest
 from veil.node.renewal.writes import RegistryWrites
-from veil.types import Epoch
-from veil.wire.codec import digest
 
 pytestmark = pytest.mark.chain
 

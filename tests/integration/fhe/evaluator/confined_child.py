@@ -14,7 +14,7 @@ import struct
 import sys
 from pathlib import Path
 
-from veil.fhe.evaluation import confinement, evald
+from veil.secrecy.fhe.evaluation import confinement, evald
 
 UNIT = Path(__file__).parents[4] / "packaging" / "systemd" / "veil-node.service"
 USER = 65532

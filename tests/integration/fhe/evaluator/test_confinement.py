@@ -12,11 +12,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from veil.fhe.evaluation.confinement import NOBODY
-from veil.fhe.evaluation.evalchild import child_environment
-from veil.fhe.evaluation.evald import EvaldSettings
-from veil.fhe.evaluation.evaluator import MEMORY_LIMIT_BYTES, ChildEvaluator
-from veil.identity import Identity
+from veil.base.identity import Identity
+from veil.secrecy.fhe.evaluation.confinement import NOBODY
+from veil.secrecy.fhe.evaluation.evalchild import child_environment
+from veil.secrecy.fhe.evaluation.evald import EvaldSettings
+from veil.secrecy.fhe.evaluation.evaluator import MEMORY_LIMIT_BYTES, ChildEvaluator
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 

@@ -9,15 +9,15 @@ pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
 MATERIAL = """
 import sys
-from veil.fhe.evaluation.engines import load_engines
-from veil.fhe.material import EpochMaterial
+from veil.secrecy.fhe.evaluation.engines import load_engines
+from veil.secrecy.fhe.material import EpochMaterial
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
 engines = load_engines()
 """
 
 ALONE = """
-from veil.fhe import frames
-from veil.fhe.evaluation.epoch_circuits import EpochCircuits
+from veil.secrecy.fhe import frames
+from veil.secrecy.fhe.evaluation.epoch_circuits import EpochCircuits
 
 demand, *telemetry = frames.unpack(material.known_input)
 EpochCircuits(material, engines).evaluate(material.circuits[0].name, demand, telemetry)
@@ -27,10 +27,10 @@ assert not {"concrete.fhe", "mlir", "scipy", "networkx", "z3"} & set(sys.modules
 WRONG_SIZES = """
 import numpy as np, pytest
 from veil.errors import CiphertextInvalid
-from veil.fhe import values
-from veil.fhe.circuits import keyset
-from veil.fhe.evaluation import expansion
-from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
+from veil.secrecy.fhe import values
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.evaluation import expansion
+from veil.secrecy.fhe.evaluation.evaluation_keys import EvaluationKeys
 
 (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
 (sizes,) = keyset.look_ups("plain", keyset.security_of(material.circuits))

@@ -10,16 +10,16 @@ from collections.abc import Callable, Iterator
 
 import numpy as np
 
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.keyset import LookUpSizes
-from veil.fhe.circuits.torus import Rows
-from veil.fhe.encryption.vectors import DIMENSION
-from veil.fhe.evaluation import installed
-from veil.fhe.evaluation.concrete_runtime import ConcreteEngine
-from veil.fhe.evaluation.engines import Engine
-from veil.fhe.kernel import build, instruction_sets
-from veil.fhe.kernel.engine import KernelEngine
-from veil.fhe.kernel.native import aligned
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.keyset import LookUpSizes
+from veil.secrecy.fhe.circuits.torus import Rows
+from veil.secrecy.fhe.encryption.vectors import DIMENSION
+from veil.secrecy.fhe.evaluation import installed
+from veil.secrecy.fhe.evaluation.concrete_runtime import ConcreteEngine
+from veil.secrecy.fhe.evaluation.engines import Engine
+from veil.secrecy.fhe.kernel import build, instruction_sets
+from veil.secrecy.fhe.kernel.engine import KernelEngine
+from veil.secrecy.fhe.kernel.native import aligned
 
 STEPS = 21
 """A real look-up has over 600. With the body these are 22 words, which fill no vector of any instruction set but NEON."""

@@ -5,14 +5,14 @@ import math
 
 import numpy as np
 
-from veil.fhe import values
-from veil.fhe.circuits import keyset
-from veil.fhe.circuits.spec import Parameters
-from veil.fhe.circuits.torus import OUTPUT_STEP, Numbers, Rows
-from veil.fhe.encryption.selection import Selector
-from veil.fhe.encryption.vectors import DIMENSION
-from veil.fhe.evaluation.engines import Engine, Engines
-from veil.fhe.evaluation.evaluation_keys import EvaluationKeys
+from veil.secrecy.fhe import values
+from veil.secrecy.fhe.circuits import keyset
+from veil.secrecy.fhe.circuits.spec import Parameters
+from veil.secrecy.fhe.circuits.torus import OUTPUT_STEP, Numbers, Rows
+from veil.secrecy.fhe.encryption.selection import Selector
+from veil.secrecy.fhe.encryption.vectors import DIMENSION
+from veil.secrecy.fhe.evaluation.engines import Engine, Engines
+from veil.secrecy.fhe.evaluation.evaluation_keys import EvaluationKeys
 
 TABLE = np.array([(5 * value * value + 3 * value + 1) % 16 for value in range(16)])
 

@@ -11,12 +11,12 @@ import pytest
 from tests.integration.fhe.kernel import cases
 from tests.integration.fhe.kernel.probe import probe
 from tests.seeds import seed_or
-from veil.ceremony.committee import PROBE_INPUTS, PROBE_RESULTS
-from veil.fhe.circuits.keyset import LookUpSizes
-from veil.fhe.circuits.spec import Parameters
-from veil.fhe.evaluation.engines import Engine
-from veil.fhe.kernel import build, instruction_sets
-from veil.fhe.kernel.roots import COUNT, roots
+from veil.secrecy.ceremony.committee import PROBE_INPUTS, PROBE_RESULTS
+from veil.secrecy.fhe.circuits.keyset import LookUpSizes
+from veil.secrecy.fhe.circuits.spec import Parameters
+from veil.secrecy.fhe.evaluation.engines import Engine
+from veil.secrecy.fhe.kernel import build, instruction_sets
+from veil.secrecy.fhe.kernel.roots import COUNT, roots
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(480)]
 
@@ -30,8 +30,8 @@ SANITIZED = """
 import sys
 from pathlib import Path
 from tests.integration.fhe.kernel import cases
-from veil.fhe.kernel import native
-from veil.fhe.kernel.engine import KernelEngine
+from veil.secrecy.fhe.kernel import native
+from veil.secrecy.fhe.kernel.engine import KernelEngine
 
 engine = KernelEngine(Path(sys.argv[1]))
 for sizes in cases.KINDS:

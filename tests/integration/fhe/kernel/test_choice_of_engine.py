@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
-from veil.fhe import frames
-from veil.fhe.evaluation import evalchild
-from veil.fhe.evaluation.evalchild import EvalChild
-from veil.fhe.evaluation.evaluation_keys import TAKEN_OVER
-from veil.fhe.evaluation.evaluator import MEMORY_LIMIT_BYTES, START_DEADLINE_S, ChildEvaluator
-from veil.fhe.kernel import build
-from veil.fhe.material import EpochMaterial
+from veil.secrecy.fhe import frames
+from veil.secrecy.fhe.evaluation import evalchild
+from veil.secrecy.fhe.evaluation.evalchild import EvalChild
+from veil.secrecy.fhe.evaluation.evaluation_keys import TAKEN_OVER
+from veil.secrecy.fhe.evaluation.evaluator import MEMORY_LIMIT_BYTES, START_DEADLINE_S, ChildEvaluator
+from veil.secrecy.fhe.kernel import build
+from veil.secrecy.fhe.material import EpochMaterial
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -25,13 +25,13 @@ long double sinl(long double), cosl(long double);
 void sincos(double x, double *s, double *c) { *s = sinl(x); *c = cosl(x); }
 """
 
-NOTHING_COMPILED = "from veil.fhe.kernel import build; build.fastest_compiled = lambda: None"
+NOTHING_COMPILED = "from veil.secrecy.fhe.kernel import build; build.fastest_compiled = lambda: None"
 
-CRASHING_KERNEL = "import os, veil.fhe.kernel.engine as kernel; kernel.KernelEngine.switch = lambda *_: os._exit(132)"
+CRASHING_KERNEL = "import os, veil.secrecy.fhe.kernel.engine as kernel; kernel.KernelEngine.switch = lambda *_: os._exit(132)"
 
 WRONG_KERNEL = """
-from veil.fhe.evaluation import evaluation_keys
-from veil.fhe.kernel.engine import KernelEngine
+from veil.secrecy.fhe.evaluation import evaluation_keys
+from veil.secrecy.fhe.kernel.engine import KernelEngine
 right, calls, evaluation_keys.SAMPLE_ROWS = KernelEngine.bootstrap, [], {sample_rows}
 def wrong(*arguments):
     calls.append(None)
@@ -44,7 +44,7 @@ def in_children(monkeypatch: pytest.MonkeyPatch, folder: Path, code: str) -> Non
     """Has each evaluator run ``code`` first."""
     program = folder / "python"
     program.write_text(
-        f"#!{sys.executable}\n{code}\nimport sys\nfrom veil.fhe.evaluation import evald\ndel sys.argv[:2]\nevald.main()"
+        f"#!{sys.executable}\n{code}\nimport sys\nfrom veil.secrecy.fhe.evaluation import evald\ndel sys.argv[:2]\nevald.main()"
     )
     program.chmod(0o755)
     monkeypatch.setattr(sys, "executable", str(program))

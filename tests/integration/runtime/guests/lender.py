@@ -8,11 +8,11 @@ from typing import Any
 
 from tests.doubles.disk_key import DISK_KEY
 from tests.total_memory import PRINT_TOTAL
-from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.cgroups import CgroupLimits
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
+from veil.host.runtime.daemon import PrivateContainerd
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.cgroups import CgroupLimits
+from veil.host.runtime.ports import ContainerSpec, Mount
 
 WHOLE = CgroupLimits(memory_bytes=1 << 30, pids=4000)
 SHARE = CgroupLimits(memory_bytes=768 << 20, pids=2000, cpu_milli=1000)

@@ -19,13 +19,13 @@ from bench.runtime.interrupted_calls import Counts, build_caller, count_calls
 from tests.integration.runtime.guests.lender import Lender, machines_programs
 from tests.integration.runtime.waiting import eventually
 from tests.total_memory import PRINT_TOTAL
-from veil.runtime.containerd import launches
-from veil.runtime.containerd.isolation import answerer, answers
-from veil.runtime.containerd.isolation.answerer import ANSWERER, CALLS, CALLS_MAX, CPU_BURST_S, CPU_PART, KEEPER
-from veil.runtime.containerd.isolation.views import view_warnings
-from veil.runtime.machine.leftovers import cgroup_members
-from veil.runtime.machine.mounts import mounts
-from veil.runtime.ports import ContainerSpec
+from veil.host.runtime.containerd import launches
+from veil.host.runtime.containerd.isolation import answerer, answers
+from veil.host.runtime.containerd.isolation.answerer import ANSWERER, CALLS, CALLS_MAX, CPU_BURST_S, CPU_PART, KEEPER
+from veil.host.runtime.containerd.isolation.views import view_warnings
+from veil.host.runtime.machine.leftovers import cgroup_members
+from veil.host.runtime.machine.mounts import mounts
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

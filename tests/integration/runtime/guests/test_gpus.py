@@ -10,16 +10,16 @@ import pytest
 
 from tests.doubles.gpus import MAJOR, device, real_node, write_file
 from tests.integration.runtime.guests.lender import Lender
-from veil.agent.machine.gpu_inventory import find_gpus
-from veil.agent.machine.gpus import Gpus
-from veil.agent.plan.keys import GpuRequest
+from veil.base.types import Generation, ObjectId, ReplicaKey
 from veil.errors import Conflict, ContainerFailed
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.machine.mounts import mount_tmpfs, unmount
-from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec
-from veil.types import Generation, ObjectId, ReplicaKey
-from veil.wire.needs import GpuWish
+from veil.host.agent.machine.gpu_inventory import find_gpus
+from veil.host.agent.machine.gpus import Gpus
+from veil.host.agent.plan.keys import GpuRequest
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.mounts import mount_tmpfs, unmount
+from veil.host.runtime.machine.userns import FIRST
+from veil.host.runtime.ports import ContainerSpec
+from veil.model.wire.needs import GpuWish
 
 pytestmark = pytest.mark.runtime
 

@@ -14,10 +14,10 @@ from tests.integration.runtime.guests.lender import SHARE, WHOLE, Lender
 from tests.integration.runtime.unpacked import runsc
 from tests.integration.runtime.waiting import eventually
 from veil.errors import ContainerFailed
-from veil.runtime.classes import offered_classes
-from veil.runtime.containerd.isolation.proc_files import memory_limit
-from veil.runtime.machine.cgroups import limits_below, roots
-from veil.runtime.ports import ContainerState, Mount
+from veil.host.runtime.classes import offered_classes
+from veil.host.runtime.containerd.isolation.proc_files import memory_limit
+from veil.host.runtime.machine.cgroups import limits_below, roots
+from veil.host.runtime.ports import ContainerState, Mount
 
 pytestmark = pytest.mark.runtime
 

@@ -13,15 +13,15 @@ import pytest
 
 from tests.integration.layered_images import NAME, build, entry, tar
 from veil.errors import ContainerFailed
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.isolation import user_namespace
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
-from veil.runtime.images.layout_writer import LAYER_TYPE
-from veil.runtime.machine import userns
-from veil.runtime.machine.mounts import mount, unmount, unmount_below
-from veil.runtime.machine.netns import make_namespace
-from veil.runtime.machine.userns import FIRST, IdRange, id_outside
-from veil.runtime.ports import ContainerSpec, Mount
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.isolation import user_namespace
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.images.layout_writer import LAYER_TYPE
+from veil.host.runtime.machine import userns
+from veil.host.runtime.machine.mounts import mount, unmount, unmount_below
+from veil.host.runtime.machine.netns import make_namespace
+from veil.host.runtime.machine.userns import FIRST, IdRange, id_outside
+from veil.host.runtime.ports import ContainerSpec, Mount
 
 pytestmark = pytest.mark.runtime
 
@@ -75,7 +75,7 @@ def released_ids() -> Iterator[None]:
     with (
         patch.object(userns, "RANGES", ranges),
         patch.object(user_namespace, "RANGES", ranges),
-        patch("veil.runtime.machine.netns.IDS", 2**20),
+        patch("veil.host.runtime.machine.netns.IDS", 2**20),
     ):
         yield
 

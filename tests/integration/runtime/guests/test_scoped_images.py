@@ -9,14 +9,14 @@ import pytest
 
 from tests.doubles.image_archives import layer_with, write_archive
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.images import content
-from veil.runtime.images.busybox import PackedLayer, busybox_layer
-from veil.runtime.images.layout import LayoutSource
-from veil.runtime.images.oci import Descriptor, resolve, sha256
-from veil.runtime.images.pull_policy import PullPolicy
-from veil.runtime.images.reference import in_scope, without_scope
-from veil.runtime.ports import ContainerSpec
+from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.images import content
+from veil.host.runtime.images.busybox import PackedLayer, busybox_layer
+from veil.host.runtime.images.layout import LayoutSource
+from veil.host.runtime.images.oci import Descriptor, resolve, sha256
+from veil.host.runtime.images.pull_policy import PullPolicy
+from veil.host.runtime.images.reference import in_scope, without_scope
+from veil.host.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.runtime.guests.lender import SHARE, Lender, machines_programs
-from veil.runtime.ports import Mount
+from veil.host.runtime.ports import Mount
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(300)]
 

@@ -12,13 +12,13 @@ from tests.doubles.manifests import a_claim, a_pod_owner
 from tests.doubles.roles import Asker, a_binding, asking
 from veil.api.access import guard
 from veil.api.kinds import KINDS
+from veil.base.types import Obj, Secret
 from veil.client.kinds import CLAIMS, INSTANCES, NAMESPACES, PODS, WORKLOADS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
-from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
-from veil.manifest.validation.pod_security import AUDIT, ENFORCE, PREFIX, WARN
-from veil.objects import revisions
-from veil.types import Obj, Secret
-from veil.wire.aliases import NameKey
+from veil.model.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
+from veil.model.manifest.validation.pod_security import AUDIT, ENFORCE, PREFIX, WARN
+from veil.model.wire.aliases import NameKey
+from veil.secrecy.objects import revisions
 
 MAIN = {"name": "main", "image": "busybox", "resources": {"requests": {"cpu": "1", "memory": "64Mi"}}}
 PORTS = {"ports": [{"containerPort": 80, "hostPort": 8080}]}

@@ -9,9 +9,6 @@ import pytest
 from tests.doubles.api import FakeNode, a_gitsource, a_workload, an_instance
 from tests.doubles.roles import Asker, NamesAsTokens, a_binding, a_role, a_rule, asking, path_of
 from tests.waiting import until
-from veil.access.built_in import BUILT_IN
-from veil.access.roles import ROLE_ACTIONS_MAX
-from veil.access.rules import ApiAction
 from veil.api.access import guard
 from veil.api.access.role_writes import WITHOUT_EFFECT
 from veil.api.kinds import KINDS
@@ -19,7 +16,10 @@ from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.streams.logs import ENDED
 from veil.client.kinds import CORE_SECRETS, GITSOURCES, PODS, SECRETS, WORKLOADS
 from veil.client.requests import APPLY, MERGE
-from veil.objects import revisions
+from veil.secrecy.access.built_in import BUILT_IN
+from veil.secrecy.access.roles import ROLE_ACTIONS_MAX
+from veil.secrecy.access.rules import ApiAction
+from veil.secrecy.objects import revisions
 
 POD_LIST, POD, HELLO = PODS.path("default"), PODS.path("default", "hello-1-0"), WORKLOADS.path("default", "hello")
 

@@ -11,13 +11,13 @@ from tests.doubles.clocks import HandClock
 from tests.doubles.trials import FakeTrials, answering, counted
 from veil.api.fits.answers import NO_CANDIDATES, SEARCHED_TO_THE_END, cost_of
 from veil.api.fits.questions import BESIDES, LEFT_OVER, WORKLOADS_MAX
+from veil.base.types import Address, Obj
 from veil.client import fits
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.requests import Call
 from veil.errors import ChainUnavailable, Forbidden, InvalidInput, LimitExceeded, ManifestInvalid, NotFound, VeilError
-from veil.placement import reasons
-from veil.types import Address, Obj
+from veil.secrecy.placement import reasons
 
 POD = {"containers": [{"name": "main", "image": "busybox", "resources": {"requests": {"cpu": "1"}}}]}
 APPS = {"selector": {"matchLabels": {"app": "x"}}, "template": {"metadata": {"labels": {"app": "x"}}, "spec": POD}}

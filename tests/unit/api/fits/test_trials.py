@@ -4,11 +4,11 @@ from typing import Any
 
 from tests.doubles.api import a_workload
 from veil.api.fits.trials import replicas_at_once, trial_of, workload_of
-from veil.manifest.validation.validate import validate_object
-from veil.objects.canonical import Admitted, make_envelope
-from veil.objects.split import split
-from veil.types import Obj
-from veil.wire.needs import Feature
+from veil.base.types import Obj
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.wire.needs import Feature
+from veil.secrecy.objects.canonical import Admitted, make_envelope
+from veil.secrecy.objects.split import split
 
 PLACE = "ab" * 16
 

@@ -11,12 +11,12 @@ from tests.waiting import ENOUGH_S
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, ManifestInvalid, NotFound
-from veil.manifest.ending import WorkOutcome
-from veil.manifest.kubernetes.bare_pods import workload_of
-from veil.manifest.kubernetes.init_resources import in_template
-from veil.manifest.kubernetes.pod_rules import check_pod_rules
-from veil.manifest.validation.validate import validate_object
-from veil.rollout.instance import new_instance
+from veil.model.manifest.ending import WorkOutcome
+from veil.model.manifest.kubernetes.bare_pods import workload_of
+from veil.model.manifest.kubernetes.init_resources import in_template
+from veil.model.manifest.kubernetes.pod_rules import check_pod_rules
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.rollout.instance import new_instance
 
 WEB: dict[str, Any] = {
     "apiVersion": "v1",

@@ -5,14 +5,14 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.doubles.api import FakeNode
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import BATCH_CRONJOBS, DEPLOYMENTS, JOBS, STATEFULSETS, WORKLOADS, Resource
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes.deployments import workload_of
-from veil.manifest.kubernetes.pod_rules import check_pod_rules
-from veil.manifest.validation.pod_security import template_in
-from veil.types import Obj
-from veil.wire.compatibility import POD_RULES
+from veil.model.manifest.kubernetes.deployments import workload_of
+from veil.model.manifest.kubernetes.pod_rules import check_pod_rules
+from veil.model.manifest.validation.pod_security import template_in
+from veil.model.wire.compatibility import POD_RULES
 
 CHOICE = {"metadata": {"annotations": {"veil.dev/pod-rules": "Kubernetes"}}}
 

@@ -9,12 +9,12 @@ import pytest
 from tests.doubles.api import FakeNode, a_node, an_instance
 from tests.doubles.runtime import FakeSession
 from tests.waiting import ENOUGH_S
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import INSTANCES, PODS
 from veil.client.requests import Call, subresource
 from veil.errors import Conflict, Forbidden, InvalidInput, NodeUnavailable, VeilError
-from veil.runtime.ports import ExecSession
-from veil.types import Obj
+from veil.host.runtime.ports import ExecSession
 
 
 @pytest.fixture

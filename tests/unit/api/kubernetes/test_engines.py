@@ -10,14 +10,14 @@ from tests.waiting import ENOUGH_S
 from veil.api.kubernetes.metadata import changed_notes
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.api.streams.attach import attach
+from veil.base.types import Obj
 from veil.client.answers import Change
 from veil.client.kinds import JOBS, PODS
 from veil.client.requests import Call
 from veil.errors import Conflict, InvalidInput, VeilError
-from veil.manifest.kubernetes import jobs
-from veil.manifest.kubernetes.task_pools import POOL
-from veil.rollout.instance import new_instance
-from veil.types import Obj
+from veil.model.manifest.kubernetes import jobs
+from veil.model.manifest.kubernetes.task_pools import POOL
+from veil.model.rollout.instance import new_instance
 
 
 def a_pod(**container: object) -> Obj:

@@ -8,13 +8,13 @@ import pytest
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking
 from veil.api.verbs import STRATEGIC
+from veil.base.types import Obj
 from veil.client.kinds import NAMESPACES, PODS, WORKLOADS
 from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import MERGE
-from veil.manifest.validation.pod_security import ENFORCE
-from veil.rollout.pod_identity import IDENTITY_SINCE, ONCE
-from veil.types import Obj
-from veil.virtual_node.remote import RemoteNamespace
+from veil.features.virtual_node.remote import RemoteNamespace
+from veil.model.manifest.validation.pod_security import ENFORCE
+from veil.model.rollout.pod_identity import IDENTITY_SINCE, ONCE
 
 PATH = PODS.path("default", "hello-1-0") + "/ephemeralcontainers"
 DEBUG = {"name": "debug", "image": "busybox", "stdin": True, "resources": {}, "terminationMessagePolicy": "File"}

@@ -3,11 +3,11 @@
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
+from veil.base.types import Obj
 from veil.client.kinds import JOBS, PODS
-from veil.manifest.ending import WorkOutcome
-from veil.manifest.job_policies import ranges_of
-from veil.rollout.status import workload_status
-from veil.types import Obj
+from veil.model.manifest.ending import WorkOutcome
+from veil.model.manifest.job_policies import ranges_of
+from veil.model.rollout.status import workload_status
 
 NOW = "2026-01-01T00:00:00Z"
 POLICY = {"successPolicy": {"rules": [{"succeededIndexes": "0"}]}}

@@ -5,16 +5,16 @@ from typing import Any
 
 import pytest
 
-from tests.unit.agent.host import instance
-from veil.agent.plan.security import SAFE_SYSCTLS
-from veil.agent.plan.spec import LogPaths, Surroundings, plan_instance
+from tests.unit.host.agent.host import instance
 from veil.api.kinds import BARE_POD
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.api.kubernetes.views import stored, written_as
 from veil.api.validation import admissible
+from veil.base.types import Obj
 from veil.errors import InvalidInput, ManifestInvalid
-from veil.objects.canonical import Admitted
-from veil.types import Obj
+from veil.host.agent.plan.security import SAFE_SYSCTLS
+from veil.host.agent.plan.spec import LogPaths, Surroundings, plan_instance
+from veil.secrecy.objects.canonical import Admitted
 
 MAIN = {"name": "main", "image": "app:1"}
 

@@ -3,11 +3,11 @@
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.agent import status as agent
 from veil.api.kubernetes.pod_status import PodStatus
+from veil.base.types import Obj
 from veil.client.kinds import JOBS, PODS
-from veil.placement import reasons
-from veil.types import Obj
+from veil.host.agent import status as agent
+from veil.secrecy.placement import reasons
 
 MAIN: Obj = {"containers": [{"name": "main", "image": "a"}]}
 FAILED = {"terminated": {"exitCode": 1, "reason": "Error"}}

@@ -5,12 +5,12 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
+from veil.base.types import Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS, Resource
 from veil.client.rollouts import revisions_in
-from veil.objects import revisions
-from veil.rollout.names import TEMPLATE_GENERATION
-from veil.types import Obj
+from veil.model.rollout.names import TEMPLATE_GENERATION
+from veil.secrecy.objects import revisions
 
 
 @pytest.fixture

@@ -13,12 +13,12 @@ from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.pods import IDENTITY_SINCE
 from veil.api.kubernetes.views import served as served_as
 from veil.api.ports import Caller
+from veil.base.types import SystemClock
 from veil.client.kinds import DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, Resource
 from veil.errors import InvalidInput
+from veil.host.services.addresses import usual
 from veil.node.instances.events import InstanceEvents
-from veil.objects import revisions
-from veil.services.addresses import usual
-from veil.types import SystemClock
+from veil.secrecy.objects import revisions
 
 
 def test_every_kind_can_be_selected_by_name() -> None:

@@ -11,15 +11,15 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.cli.connection import NodeConnection
+from veil.base.types import Obj
 from veil.cli.instances.top import top
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
+from veil.client.command_line.connection import NodeConnection
 from veil.client.kubeconfig import write
 from veil.client.requests import Call
 from veil.errors import NotFound
-from veil.types import Obj
-from veil.wire.peers.use import ContainerFigures, InstanceUse
+from veil.model.wire.peers.use import ContainerFigures, InstanceUse
 
 
 class FakeUse:

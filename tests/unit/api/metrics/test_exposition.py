@@ -9,9 +9,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.api.metrics.exposition import Metrics
+from veil.base.monitoring import metrics
 from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.errors import NotFound
-from veil.monitoring import metrics
 
 
 def with_status(obj: dict[str, object], **status: object) -> dict[str, object]:

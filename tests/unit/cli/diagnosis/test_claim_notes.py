@@ -8,8 +8,8 @@ import pytest
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.manifests import a_claim
 from tests.unit.cli.invocation import Veil
-from veil.manifest.schemas import API_VERSION
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.schemas import API_VERSION
 
 HELD = {"held": {"type": "DataHeld", "status": "True", "reason": "DataHeld", "message": "a node holds the data"}}
 

@@ -15,8 +15,8 @@ import pytest
 
 from tests.doubles.api import FakeNode
 from tests.doubles.disk_key import DISK_KEY
-from veil.chain.endpoints.rpc import RpcAnswer, _Response
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.identity import Identity
+from veil.base.settings.loading import load_settings, write_settings
 from veil.cli.diagnosis import local_checks
 from veil.cli.diagnosis.doctor import exit_code
 from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, CheckResult, Level, findings, own_node
@@ -24,14 +24,14 @@ from veil.cli.main import run
 from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
+from veil.cluster.chain.endpoints.rpc import RpcAnswer, _Response
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.members_chain.status import ChainStatus, ValidatorStatus
 from veil.errors import ChainUnavailable, HeadMismatch
-from veil.founding import report
-from veil.identity import Identity
-from veil.members_chain.status import ChainStatus, ValidatorStatus
+from veil.model.store.journal import Journal
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.node.conditions.health import Condition, NodeHealth
-from veil.settings.loading import load_settings, write_settings
-from veil.store.journal import Journal
+from veil.node.founding import report
 
 ROOT = Path(__file__).parents[4]
 NOW_S = 1_700_000_000.0
@@ -90,7 +90,8 @@ def test_every_condition_of_a_node_has_advice() -> None:
     assert named - set(ADVICE) == set()
     verdicts = {
         reason
-        for path in (ROOT / "veil" / "node").rglob("*.py")
+        for part in ("node", "features/web_sites", "features/kubernetes_member")
+        for path in (ROOT / "veil" / part).rglob("*.py")
         for reason in re.findall(r'Verdict\(\s*False, "(\w+)"', path.read_text())
     }
     assert verdicts

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from veil.agent.network.networks import bridge_name
+from veil.base.settings.loading import load_settings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.diagnosis.route_checks import SUBNETS, findings, free_subnet
-from veil.settings.loading import load_settings
+from veil.host.agent.network.networks import bridge_name
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 HEADER = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT"

@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
+from veil.base.settings.loading import load_settings, write_settings
 from veil.cli.diagnosis import container_checks, view_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.errors import RuntimeUnavailable
-from veil.runtime.containerd.isolation import answers
-from veil.settings.loading import load_settings, write_settings
+from veil.host.runtime.containerd.isolation import answers
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOCKET")]
@@ -60,7 +60,7 @@ def on_debian_12(directory: Path, monkeypatch: pytest.MonkeyPatch, trial: str, *
     monkeypatch.setattr("platform.release", lambda: "6.1.0-40-amd64")
     monkeypatch.setattr("platform.freedesktop_os_release", lambda: {"ID": "debian", "VERSION_ID": "12"})
     monkeypatch.setattr(container_checks, "remembered", AsyncMock(return_value=trial))
-    monkeypatch.setattr("veil.runtime.containerd.isolation.apparmor.LOADED", directory / "profiles")
+    monkeypatch.setattr("veil.host.runtime.containerd.isolation.apparmor.LOADED", directory / "profiles")
     write_settings(directory, NEEDED | values)
     return {one.check: one for one in container_checks.findings(directory)}
 

@@ -5,15 +5,15 @@ from unittest.mock import Mock
 
 import pytest
 
+from veil.base.identity import peer_id_text
+from veil.base.settings.groups import MeshLimits
 from veil.cli.diagnosis.node_checks import Level
 from veil.cli.diagnosis.quota_checks import finding
+from veil.cluster.mesh.blobs import BlobStore
+from veil.cluster.mesh.meshd.quota import Quota
 from veil.errors import LimitExceeded
-from veil.identity import peer_id_text
-from veil.mesh.blobs import BlobStore
-from veil.mesh.meshd.quota import Quota
-from veil.settings.groups import MeshLimits
-from veil.wire.codec import encode
-from veil.wire.objects import Body
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Body
 
 DAY_S = 86_400
 WRITER = bytes(32)

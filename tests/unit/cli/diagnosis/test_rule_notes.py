@@ -5,9 +5,9 @@ from typing import Any
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.doubles.trials import counted
 from tests.unit.cli.invocation import Veil
+from veil.base.types import Obj
 from veil.cli.diagnosis.rule_notes import affinity_notes, apart_notes
-from veil.placement.rules.apart import REGION_LABEL
-from veil.types import Obj
+from veil.secrecy.placement.rules.apart import REGION_LABEL
 
 ARCH = "kubernetes.io/arch"
 

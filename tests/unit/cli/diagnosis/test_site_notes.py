@@ -1,12 +1,12 @@
 """`veil why` names the site that refuses, what it refuses, whom to ask, and the command."""
 
-from tests.unit.placement.simulator.doubles import CLUSTER, identity_of, node_row
+from tests.unit.secrecy.placement.simulator.doubles import CLUSTER, identity_of, node_row
 from veil.cli.diagnosis.site_notes import dataset_notes, site_notes
-from veil.objects.nodes import node_object
-from veil.wire.datasets import dataset_offer
-from veil.wire.nodes import NodeInfo
-from veil.wire.offers import NodeOffers
-from veil.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, message_of
+from veil.model.wire.datasets import dataset_offer
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, message_of
+from veil.secrecy.objects.nodes import node_object
 
 TEMPLATE = {
     "containers": [{"name": "a", "image": "count:1"}, {"name": "b", "image": "send@sha256:aa"}],

@@ -11,11 +11,11 @@ from tests import waiting
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
 from veil.api.routes.doubts import OUTDATED
-from veil.chain.standstill import Standstill
+from veil.base.types import Obj
 from veil.cli.chain.standstill import standstill_at
 from veil.client.kinds import WORKLOADS
-from veil.objects.canonical import Admitted
-from veil.types import Obj
+from veil.cluster.chain.standstill import Standstill
+from veil.secrecy.objects.canonical import Admitted
 
 STANDSTILL = Standstill(7, ("lab",))
 

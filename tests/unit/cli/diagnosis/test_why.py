@@ -11,6 +11,7 @@ import pytest
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.syntax import parsed
 from tests.unit.cli.invocation import Veil
+from veil.base.identity import Identity, peer_id_text
 from veil.cli.diagnosis import why
 from veil.cli.diagnosis.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
 from veil.cli.diagnosis.why import (
@@ -27,12 +28,11 @@ from veil.cli.diagnosis.why import (
     vouch_notes,
     with_node_notes,
 )
-from veil.identity import Identity, peer_id_text
-from veil.rollout.status import withheld_status
-from veil.wire.steering import place_of
+from veil.model.rollout.status import withheld_status
+from veil.model.wire.steering import place_of
 
 ROOT = Path(__file__).parents[4]
-SOURCES = ("veil/placement/reasons.py", "veil/agent/status.py", "veil/rollout/status.py")
+SOURCES = ("veil/secrecy/placement/reasons.py", "veil/host/agent/status.py", "veil/model/rollout/status.py")
 PAGE = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 
 
@@ -396,7 +396,8 @@ async def test_why_says_how_far_the_renewal_of_the_keys_is(veil: Veil, served: F
 
 
 def test_every_trouble_of_a_node_in_a_cluster_is_explained() -> None:
-    hosting, trial = ((ROOT / "veil" / name).read_text() for name in ("node/parts/pod_hosting.py", "pods/network/trial.py"))
+    member = ROOT / "veil" / "features" / "kubernetes_member"
+    hosting, trial = ((member / name).read_text() for name in ("hosting.py", "network/trial.py"))
     found = {*re.findall(r'Condition\("\w+", "\w+", "(\w+)"', hosting), *re.findall(r'Verdict\(\s*False,\s*"(\w+)"', trial)}
     assert len(found) >= 7
     assert found - set(EXPLANATIONS) == set()

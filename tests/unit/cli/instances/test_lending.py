@@ -12,11 +12,11 @@ from tests.doubles.api import FakeNode
 from tests.doubles.lending import SampleUsage, a_guest
 from tests.unit.cli.invocation import Veil
 from veil.api.guests import GUEST, WithGuests
+from veil.base.types import LABEL_BORROWER, Address, Secret
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import PODS
 from veil.client.kubeconfig import write
-from veil.types import LABEL_BORROWER, Address, Secret
 
 NAMES = ["=1+1", "007", "1e5", "lab", "march-1", "true"]
 

@@ -10,11 +10,11 @@ import yaml
 from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.manifests import a_pod_owner
 from tests.unit.cli.invocation import CommandWatches, Veil
-from tests.unit.manifest.kubernetes.charts import HOST, avoiding, manifest, term
+from tests.unit.model.manifest.kubernetes.charts import HOST, avoiding, manifest, term
 from tests.waiting import until
 from veil.errors import FieldError, ManifestInvalid
-from veil.objects import revisions
-from veil.objects.canonical import Admitted
+from veil.secrecy.objects import revisions
+from veil.secrecy.objects.canonical import Admitted
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_node
 from tests.doubles.disk_key import DISK_KEY, write_peer_key
+from veil.base.types import Generation, ObjectId
 from veil.cli.nodes import before_leave
 from veil.errors import Conflict, DeadlineExceeded
-from veil.store.journal import Binding, Journal
-from veil.types import Generation, ObjectId
+from veil.model.store.journal import Binding, Journal
 
 LEFT = {"namespace": "default", "name": "hello-1-0", "state": "Moving", "reason": "NoNodeFits"}
 

@@ -8,8 +8,8 @@ import pytest
 
 from veil.cli.main import run
 from veil.errors import Refused
-from veil.lending.shares import share_text
-from veil.lending.stored import FILE, read_terms
+from veil.host.lending.shares import share_text
+from veil.host.lending.stored import FILE, read_terms
 
 HALF = "cpu=500m,memory=1Gi,disk=1Gi,gpus=0"
 COMMANDS = ["node init", "found research --organisation a --address 192.0.2.1 --founders 3 --plan small --share 100 --no-systemd"]

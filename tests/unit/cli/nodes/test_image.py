@@ -12,11 +12,11 @@ import pytest
 
 from tests.doubles.image_archives import layer_with, write_archive
 from tests.doubles.runtime import FakeMachine, FakeRuntime
+from veil.base.settings.loading import write_settings
+from veil.base.types import SystemClock
 from veil.cli.main import run
+from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE, build_busybox
 from veil.node import runtimes
-from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE, build_busybox
-from veil.settings.loading import write_settings
-from veil.types import SystemClock
 
 ROOT = Path(__file__).parents[4]
 Load = Callable[..., tuple[int, str]]

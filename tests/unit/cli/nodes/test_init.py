@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.settings.loading import load_settings
+from veil.base.settings.node import settings_by_variable
 from veil.cli.diagnosis.route_checks import SUBNETS
 from veil.cli.main import run
 from veil.cli.nodes import init
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ConfigInvalid
-from veil.settings.loading import load_settings
-from veil.settings.node import settings_by_variable
 
 REGISTRY = "0x" + "11" * 20
 WHERE = f"VEIL_CHAIN_RPC=http://127.0.0.1:0\nVEIL_CONTRACT_ADDRESS={REGISTRY}\nVEIL_CONTRACT_BLOCK=7\n"

@@ -17,13 +17,13 @@ from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
 from tests.unit.client.signs_of_life import wait_long_for_signs_of_life
 from tests.waiting import ENOUGH_S, until
-from veil.chain.standstill import Standstill
+from veil.base.types import Obj
 from veil.cli.objects import batches
 from veil.cli.objects.batches import AT_ONCE, FAILURES_IN_A_ROW_MAX
 from veil.client.blocking import BlockingClient
+from veil.cluster.chain.standstill import Standstill
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, Forbidden, MeshUnavailable, NotSeenYet, VeilError
-from veil.objects.canonical import Admitted
-from veil.types import Obj
+from veil.secrecy.objects.canonical import Admitted
 
 NAMES = [f"w{number:02}" for number in range(AT_ONCE + 8)]
 
@@ -330,9 +330,9 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     assert code == 0
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= APPLY_LIBRARIES
     assert NOT_FOR_APPLY & set(loaded) == set()
-    assert {name.split(".")[1] for name in loaded if name.count(".") > 1 and name.startswith("veil.")} == {
-        *("cli", "client", "kube_rules", "manifest", "output", "wire")
-    }
+    packages = {tuple(name.split(".")[1:3]) for name in loaded if name.count(".") > 2 and name.startswith("veil.")}
+    assert {part for part, _ in packages} == {"cli", "client", "model", "base"}
+    assert {room for part, room in packages if part in ("model", "base")} == {"kube_rules", "manifest", "output", "wire"}
 
 
 async def test_a_refused_second_try_leaves_the_first_one_unknown(

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from veil.cli.main import run
-from veil.manifest.compose.volumes import FILES_MAX
+from veil.model.manifest.compose.volumes import FILES_MAX
 
 VPN = """services:
   tunnel: {image: a}

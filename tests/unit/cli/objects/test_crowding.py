@@ -9,10 +9,10 @@ import yaml
 
 from tests.doubles.api import FakeNode, an_instance
 from tests.unit.cli.invocation import Veil
-from tests.unit.manifest.kubernetes.charts import HOST, ORGANISATION, REGION, TOGETHER, avoiding, manifest, on, spread, term
-from veil.manifest.validation.crowding import OWN_STORAGE
-from veil.manifest.validation.validate import default, validate_object
-from veil.types import Obj
+from tests.unit.model.manifest.kubernetes.charts import HOST, ORGANISATION, REGION, TOGETHER, avoiding, manifest, on, spread, term
+from veil.base.types import Obj
+from veil.model.manifest.validation.crowding import OWN_STORAGE
+from veil.model.manifest.validation.validate import default, validate_object
 
 CLAIM = {"volumes": [{"name": "tmp", "emptyDir": {}}, {"name": "shared", "persistentVolumeClaim": {"claimName": "checkpoints"}}]}
 APART = avoiding(term(HOST))

@@ -2,9 +2,9 @@
 
 from tests.doubles.api import FakeNode
 from tests.unit.cli.invocation import Veil
-from veil.manifest.claims import STARTS_EMPTY, terminating
-from veil.manifest.kubernetes.volume_claims import KIND, asked_of
-from veil.manifest.schemas import API_VERSION
+from veil.model.manifest.claims import STARTS_EMPTY, terminating
+from veil.model.manifest.kubernetes.volume_claims import KIND, asked_of
+from veil.model.manifest.schemas import API_VERSION
 
 CLAIM = {"apiVersion": API_VERSION, "kind": KIND, "metadata": {"name": "files", "namespace": "default"}, "spec": asked_of("1Gi")}
 UID = "5864b1d3-10f0-47fb-9732-e95a457d94cf"

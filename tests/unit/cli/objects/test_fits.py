@@ -9,9 +9,9 @@ import yaml
 from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.trials import FakeTrials, answering, counted
 from tests.unit.cli.invocation import Veil
+from veil.base.types import Obj
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.types import Obj
 
 SETTINGS = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"a": "b"}}
 

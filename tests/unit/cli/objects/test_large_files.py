@@ -10,7 +10,7 @@ import pytest
 from veil.cli.objects.convert import converted
 from veil.cli.objects.manifests import load_manifests
 from veil.errors import ManifestInvalid
-from veil.manifest.parse import DOCUMENTS_MAX, GIVEN_FILE, documents
+from veil.model.manifest.parse import DOCUMENTS_MAX, GIVEN_FILE, documents
 
 
 @pytest.fixture

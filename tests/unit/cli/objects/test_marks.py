@@ -8,9 +8,9 @@ import yaml
 from tests.doubles.api import FakeNode
 from tests.doubles.manifests import marked
 from tests.unit.cli.invocation import Veil
+from veil.base.types import Obj
 from veil.client.kinds import WORKLOADS
-from veil.manifest.validation.validate import validate_object
-from veil.types import Obj
+from veil.model.manifest.validation.validate import validate_object
 
 WEB = marked("Deployment", "web", {})
 CLEANUP = marked("Job", "cleanup", {"helm.sh/hook": "pre-delete"})

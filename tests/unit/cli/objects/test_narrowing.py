@@ -11,14 +11,14 @@ from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.manifests import a_claim, a_pod_owner
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking
 from tests.unit.cli.invocation import Veil
-from tests.unit.gitops.memory_commit import build
+from tests.unit.features.gitops.memory_commit import build
 from veil.api.kubernetes.as_written import LAST_APPLIED
+from veil.base.types import Obj
 from veil.client.kinds import CORE_NAMESPACES, KUBERNETES_POLICIES
 from veil.errors import ManifestInvalid
-from veil.gitops.fetch.working_tree import WorkingTree
-from veil.manifest.validation.pod_security import ENFORCE
-from veil.manifest.validation.validate import default, validate_object
-from veil.types import Obj
+from veil.features.gitops.fetch.working_tree import WorkingTree
+from veil.model.manifest.validation.pod_security import ENFORCE
+from veil.model.manifest.validation.validate import default, validate_object
 
 READER = a_role("reader", a_rule("get", "secrets"))
 

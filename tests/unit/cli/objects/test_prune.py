@@ -20,8 +20,8 @@ from veil.cli.objects.manifest_urls import Redirects
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import WORKLOADS
 from veil.errors import Forbidden, NotFound
-from veil.manifest.parse import GIVEN_FILE
-from veil.manifest.schemas import ANCHORED_KINDS
+from veil.model.manifest.parse import GIVEN_FILE
+from veil.model.manifest.schemas import ANCHORED_KINDS
 
 
 def names(served: FakeNode) -> list[str]:

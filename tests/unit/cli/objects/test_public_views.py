@@ -13,12 +13,12 @@ from tests.unit.cli.invocation import Veil
 from tests.unit.node.records.home import Home, a_home
 from veil.api import targets
 from veil.api.server import ApiServer
+from veil.base.types import public_name
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.errors import InvalidInput
-from veil.types import public_name
-from veil.wire.objects import namespace_id
-from veil.wire.policy import NEW_CLUSTER
+from veil.model.wire.objects import namespace_id
+from veil.model.wire.policy import NEW_CLUSTER
 
 pytestmark = pytest.mark.long(in_ci=True)
 

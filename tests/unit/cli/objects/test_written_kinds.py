@@ -9,8 +9,8 @@ import yaml
 from tests.doubles.api import FakeNode, a_workload
 from tests.doubles.manifests import API_VERSIONS, a_pod_owner
 from tests.unit.cli.invocation import Veil
-from veil.manifest.withheld import WITHHELD, spec_without
-from veil.types import Obj
+from veil.base.types import Obj
+from veil.model.manifest.withheld import WITHHELD, spec_without
 
 SHOWN = {"Pod": "pod", "Job": "job.batch"} | {kind: f"{kind.lower()}.apps" for kind in ("Deployment", "StatefulSet", "DaemonSet")}
 

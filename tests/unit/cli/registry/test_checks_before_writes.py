@@ -8,14 +8,14 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from veil.chain.governance import upgrades
-from veil.chain.governance.time_to_leave import DAY_S
-from veil.chain.ports import NodeStatus
-from veil.chain.records import StakeTerms
 from veil.cli.nodes import before_leave
 from veil.cli.nodes.node import _empty
 from veil.cli.registry.policy import _check_periods
 from veil.cli.registry.registry import _warn_of_superseded
+from veil.cluster.chain.governance import upgrades
+from veil.cluster.chain.governance.time_to_leave import DAY_S
+from veil.cluster.chain.ports import NodeStatus
+from veil.cluster.chain.records import StakeTerms
 from veil.errors import ConfigInvalid, Conflict
 
 TERMS = StakeTerms(min_stake_wei=0, dispute_bond_wei=0, unbond_period_s=7 * DAY_S, resolve_period_s=3 * DAY_S)

@@ -10,19 +10,19 @@ from unittest.mock import patch
 import pytest
 
 from tests.doubles.disk_key import DISK_KEY
-from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import MATERIAL, published
 from tests.unit.node.world import World
+from tests.unit.secrecy.ceremony.joint_epochs import drafted, in_order, signed
+from veil.base.types import Address, Epoch, Secret
 from veil.cli import consent
 from veil.cli.main import run
-from veil.mesh.blobs import BlobStore
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.store.journal import Journal
+from veil.model.store.rows import EpochRow, NodeRow
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.consents import AcceptedEpoch, OperatorConsent
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.store.journal import Journal
-from veil.store.rows import EpochRow, NodeRow
-from veil.types import Address, Epoch, Secret
-from veil.wire.codec import digest, encode
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.consents import AcceptedEpoch, OperatorConsent
 
 DEALERS = in_order()
 MEMBERS = (DEALERS[0].peer_id, DEALERS[1].peer_id)

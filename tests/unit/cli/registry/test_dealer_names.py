@@ -2,16 +2,16 @@
 
 import pytest
 
-from veil.ceremony.joint.ports import PATIENCE_S
-from veil.cli.connection import parse_duration
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Address
 from veil.cli.main import run
 from veil.cli.registry.ceremony import TIMEOUT
 from veil.cli.registry.dealer_names import chosen_dealers
+from veil.client.command_line.connection import parse_duration
 from veil.errors import ConfigInvalid
-from veil.fhe.evaluation import installed
-from veil.identity import Identity, peer_id_text
-from veil.store.rows import NodeRow
-from veil.types import Address
+from veil.model.store.rows import NodeRow
+from veil.secrecy.ceremony.joint.ports import PATIENCE_S
+from veil.secrecy.fhe.evaluation import installed
 
 
 def node(name: str, operator: str, origin: str = "") -> NodeRow:

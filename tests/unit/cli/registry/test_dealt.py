@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.node.epochs.published import others, published
-from veil.ceremony.dealing import Dealt
+from veil.base.identity import peer_id_text
+from veil.base.types import PeerId
 from veil.cli.main import run
-from veil.identity import peer_id_text
-from veil.types import PeerId
-from veil.wire.codec import digest
+from veil.model.wire.codec import digest
+from veil.secrecy.ceremony.dealing import Dealt
 
 COMMITTEE = others()
 EPOCH, _ = published(*COMMITTEE, number=4)

@@ -11,17 +11,17 @@ from unittest.mock import MagicMock, patch
 import pytest
 from msgspec import structs
 
-from tests.unit.ceremony.joint_epochs import drafted, in_order, signed
 from tests.unit.node.epochs.published import others, published
+from tests.unit.secrecy.ceremony.joint_epochs import drafted, in_order, signed
 from veil import __version__
+from veil.base.types import Address, ClusterId, Epoch, Obj
 from veil.cli.main import run
-from veil.mesh.blobs import BlobStore
-from veil.objects.agreed import key_epoch
-from veil.objects.nodes import node_object
-from veil.store.rows import EpochRow, NodeRow
-from veil.types import Address, ClusterId, Epoch, Obj
-from veil.wire.codec import encode
-from veil.wire.dealers import joint_trust, origin_fields
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.store.rows import EpochRow, NodeRow
+from veil.model.wire.codec import encode
+from veil.model.wire.dealers import joint_trust, origin_fields
+from veil.secrecy.objects.agreed import key_epoch
+from veil.secrecy.objects.nodes import node_object
 
 CLUSTER = ClusterId(bytes(32))
 DEALERS = in_order()
@@ -68,7 +68,7 @@ def doctor(capsys: pytest.CaptureFixture[str], rows: Sequence[NodeRow], *epochs:
     client.list.side_effect = lambda resource: {"items": nodes if resource.kind == "Node" else [active, *epochs]}
     with (
         patch("veil.client.blocking.BlockingClient", return_value=nullcontext(client)),
-        patch("veil.cli.connection.NodeConnection.config"),
+        patch("veil.client.command_line.connection.NodeConnection.config"),
         pytest.MonkeyPatch.context() as environment,
     ):
         environment.delenv("VEIL_DIR", raising=False)

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from veil.base.identity import Identity, parse_peer_id
 from veil.cli.main import run
 from veil.cli.registry.ceremony import _plan
 from veil.errors import ConfigInvalid
-from veil.identity import Identity, parse_peer_id
 
 PLANS = Path(__file__).parents[4] / "manifests" / "keys"
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.types import ClusterId, Epoch
 from veil.cli.main import run
 from veil.cli.registry import key
-from veil.mesh.blobs import BlobStore
-from veil.store.projection import Projection
-from veil.store.rows import EpochRow
-from veil.types import ClusterId, Epoch
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.store.projection import Projection
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import KeyEpoch
 
 
 def epoch(number: int, public_key: bytes) -> KeyEpoch:

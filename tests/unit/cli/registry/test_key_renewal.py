@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from tests.unit.cli.invocation import Veil
+from veil.model.wire.peers.key_renewal import MembershipTerms
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.wire.peers.key_renewal import MembershipTerms
 
 
 async def test_each_consent_is_a_new_one_and_a_withdrawal_can_be_repeated(veil: Veil, tmp_path: Path) -> None:

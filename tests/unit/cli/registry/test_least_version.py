@@ -4,9 +4,9 @@ import click
 import pytest
 
 from veil import __version__
+from veil.base.types import Obj
 from veil.cli.registry.least_version import LeastVersion, lowering_warnings, older_members
-from veil.types import Obj
-from veil.wire.compatibility import release_of
+from veil.model.wire.compatibility import release_of
 
 
 def node(name: str, version: str = "", phase: str = "Active") -> Obj:

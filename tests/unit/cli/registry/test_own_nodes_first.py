@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import pytest
 
 from veil.cli.main import run
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 
 
 @pytest.mark.parametrize(

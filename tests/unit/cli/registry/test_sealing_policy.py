@@ -6,7 +6,7 @@ import pytest
 
 from veil.cli.diagnosis.sealing_checks import findings
 from veil.cli.main import run
-from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, policy_fields, read_policy, write_policy
+from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, policy_fields, read_policy, write_policy
 
 
 @pytest.fixture

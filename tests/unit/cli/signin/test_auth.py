@@ -9,9 +9,9 @@ import pytest
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.doubles.roles import NamesAsTokens, a_binding, asking
 from tests.unit.cli.invocation import Veil
+from veil.base.types import Secret
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.types import Secret
 
 
 async def test_can_i_answers_for_another_user(served: FakeNode, veil: Veil) -> None:

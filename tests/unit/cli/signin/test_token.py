@@ -10,14 +10,14 @@ import pytest
 from tests.doubles.api import FakeNode
 from tests.doubles.clocks import HandClock
 from tests.unit.cli.invocation import Veil
-from veil.access.authorizer import Authorizer, RolesInEffect
-from veil.access.roles import BoundRole, RoleKey
-from veil.access.users import ApiUser, Credential
+from veil.api.signin.sign_ins import SignIns
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import Address, Secret, SystemRandom
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-from veil.settings.groups import OidcSettings
-from veil.signin.sign_ins import SignIns
-from veil.types import Address, Secret, SystemRandom
+from veil.secrecy.access.authorizer import Authorizer, RolesInEffect
+from veil.secrecy.access.roles import BoundRole, RoleKey
+from veil.secrecy.access.users import ApiUser, Credential
 
 CREATE = ("token", "create", "--role")
 

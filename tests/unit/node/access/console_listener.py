@@ -11,13 +11,13 @@ from eth_account import Account
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.doubles.clocks import HandClock
 from tests.unit.node.world import OPERATOR, World
-from veil.chain.records import Right
+from veil.base.settings.loading import load_settings, write_settings
+from veil.base.types import Address, SystemRandom
+from veil.cluster.chain.records import Right
+from veil.model.wire.objects import object_id
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.access.listeners import Endpoint
-from veil.settings.loading import load_settings, write_settings
-from veil.types import Address, SystemRandom
-from veil.wire.objects import object_id
 
 SPACE, OTHER = object_id("default", "")[:16], "secret-plans"
 VIEWER = Account.create()

@@ -10,16 +10,16 @@ from eth_account import Account
 from eth_account.messages import encode_defunct
 from eth_account.signers.local import LocalAccount
 
-from tests.unit.console.tab import Tab
+from tests.unit.api.console.tab import Tab
 from tests.unit.node.access.console_listener import OTHER, SPACE, Scene, opened
 from tests.unit.node.world import OPERATOR
 from veil.api.streams import logs as api_logs
-from veil.chain.records import Right
+from veil.base.types import Address
 from veil.client.kinds import INSTANCES, WORKLOADS
+from veil.cluster.chain.records import Right
 from veil.errors import Forbidden
+from veil.model.wire.objects import KINDS, object_id
 from veil.node.access import account_sockets
-from veil.types import Address
-from veil.wire.objects import KINDS, object_id
 
 VIEWERS: dict[str, LocalAccount] = {namespace: Account.create() for namespace in ("default", OTHER)}
 """By the namespace that each may view."""

@@ -14,12 +14,12 @@ import pytest
 from tests.doubles.clocks import HandClock
 from veil.api.access import certifying
 from veil.api.access.tls import ApiCertificates
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Clock, Secret
 from veil.client import kubeconfig
 from veil.errors import ConfigInvalid
 from veil.node.access.certificates import ConsoleCertificate
 from veil.node.access.listeners import Endpoint
-from veil.settings.node import NodeSettings
-from veil.types import Clock, Secret
 
 
 @pytest.fixture(autouse=True)

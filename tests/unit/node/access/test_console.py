@@ -10,17 +10,17 @@ from eth_account import Account
 from eth_account.messages import encode_defunct
 
 from tests.doubles.api import a_workload
-from tests.unit.console.tab import Tab
+from tests.unit.api.console.tab import Tab
 from tests.unit.node.access.console_listener import OTHER, VIEWER, Scene, opened
 from tests.unit.node.world import OPERATOR
-from veil.chain.records import Right
+from veil.api.console.guards import KEY_HEADER
+from veil.api.console.live import PROTOCOL
+from veil.api.console.signing_texts import TEXT_S, SigningTexts
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address, SystemClock, SystemRandom
 from veil.client.kinds import CLUSTERPOLICIES, INSTANCES, NODES, PODS, SECRETS, WORKLOADS
-from veil.console.guards import KEY_HEADER
-from veil.console.live import PROTOCOL
-from veil.console.signing_texts import TEXT_S, SigningTexts
+from veil.cluster.chain.records import Right
 from veil.errors import ConfigInvalid
-from veil.settings.loading import load_settings
-from veil.types import Address, SystemClock, SystemRandom
 
 
 @pytest.fixture

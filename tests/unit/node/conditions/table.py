@@ -5,11 +5,11 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import MagicMock
 
+from veil.base.settings.node import NodeSettings
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.parts.assembly import CAPABILITIES
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.machine_hosting import MachineHosting
-from veil.settings.node import NodeSettings
 
 
 def health_of(**parts: Any) -> Health:

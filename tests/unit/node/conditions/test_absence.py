@@ -6,12 +6,12 @@ from unittest.mock import Mock
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from veil.mesh.aside import standing_aside
-from veil.mesh.ports import Member, PeerState
+from veil.base.types import PeerId
+from veil.cluster.mesh.aside import standing_aside
+from veil.cluster.mesh.ports import Member, PeerState
+from veil.model.wire.codec import encode
+from veil.model.wire.presence import PresenceOfOneWhoStandsAside
 from veil.node.conditions.absence import ABSENT_AFTER_S, NodeAbsence
-from veil.types import PeerId
-from veil.wire.codec import encode
-from veil.wire.presence import PresenceOfOneWhoStandsAside
 
 pytestmark = pytest.mark.looptime
 

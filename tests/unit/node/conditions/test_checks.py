@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import pytest
 
 from tests.unit.node.conditions.table import health_of, verdict
+from veil.base.identity import Identity, peer_id_text
 from veil.errors import RuntimeUnavailable
-from veil.identity import Identity, peer_id_text
 from veil.node.conditions.health import ConditionVerdict
 
 

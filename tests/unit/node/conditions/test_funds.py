@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.node.world import OPERATOR
-from veil.monitoring import metrics
+from veil.base.monitoring import metrics
 from veil.node.conditions.funds import FUNDED_S, GAS_NEEDED, PERIOD_S, Funds
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from veil.mesh.ports import Reach, Trial
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import Reach, Trial
 from veil.node.conditions.reachability import judge_reachability
-from veil.types import PeerId
 
 PUBLIC, PRIVATE = "/ip4/203.0.113.7/tcp/4001", "/ip4/10.0.0.5/tcp/4001"
 TOLD = (PUBLIC, PRIVATE)

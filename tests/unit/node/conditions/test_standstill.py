@@ -10,21 +10,21 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.chain.transactions.pool import GethPool, Pooled
+from tests.unit.cluster.chain.transactions.pool import GethPool, Pooled
 from tests.unit.node.world import OPERATOR, World
-from veil.chain.client import RegistryChain
-from veil.chain.missing_blocks import MissingBlocks
-from veil.chain.standstill import Standstill
-from veil.chain.transactions.signer import LocalSigner
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.missing_blocks import MissingBlocks
+from veil.cluster.chain.standstill import Standstill
+from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import ChainStands, ChainUnavailable, DeadlineExceeded
-from veil.mesh.ports import PeerState
+from veil.model.wire.policy import ClusterPolicy, write_policy
 from veil.node.conditions import standstill
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.conditions.readiness import Readiness
 from veil.node.conditions.standstill import STANDSTILL_KEPT_S, THE_VOTE, StandstillWatch, blocks_come
 from veil.node.loop import LevelLoop
-from veil.objects.outcomes import while_sending
-from veil.wire.policy import ClusterPolicy, write_policy
+from veil.secrecy.objects.outcomes import while_sending
 
 pytestmark = pytest.mark.looptime
 

@@ -7,13 +7,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.chain.transactions.pool import GethPool
+from tests.unit.cluster.chain.transactions.pool import GethPool
 from tests.unit.node.world import OPERATOR
-from veil.chain.client import RegistryChain
-from veil.chain.transactions.signer import LocalSigner
+from veil.base.types import Address
+from veil.cluster.chain.client import RegistryChain
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable
 from veil.node.startup import CHAIN_WAIT_S, check_assumed_chain, start_chain
-from veil.types import Address
 
 pytestmark = pytest.mark.looptime
 

@@ -5,20 +5,20 @@ from pathlib import Path
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.epochs.published import published
 from tests.unit.node.world import World
-from veil.fhe.evaluation.evaluator import ReadAgain
-from veil.fhe.material import EpochMaterial
+from veil.base.types import Epoch, PeerId
+from veil.model.store.journal import Journal
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import encode, sha256
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.consents import OperatorConsent
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.gate import EpochGate
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.share_ownership import ShareClaims
-from veil.placement.ports import EpochParts
-from veil.store.journal import Journal
-from veil.store.rows import EpochRow
-from veil.types import Epoch, PeerId
-from veil.wire.codec import encode, sha256
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.consents import OperatorConsent
+from veil.secrecy.fhe.evaluation.evaluator import ReadAgain
+from veil.secrecy.fhe.material import EpochMaterial
+from veil.secrecy.placement.ports import EpochParts
 
 
 class FakeChild:

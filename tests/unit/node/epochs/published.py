@@ -4,16 +4,16 @@ from dataclasses import replace
 
 import numpy as np
 
-from veil.ceremony.publication import publication
-from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decryption.keyshare import KeyShare
-from veil.fhe.encoding import default_encoding
-from veil.fhe.encryption import publickey, vectors
-from veil.fhe.keys.ceremony import CeremonyResult
-from veil.fhe.material import EpochMaterial
-from veil.identity import Identity, seal
-from veil.types import Digest, Epoch, PeerId, Secret
-from veil.wire.nodes import KeyEpoch
+from veil.base.identity import Identity, seal
+from veil.base.types import Digest, Epoch, PeerId, Secret
+from veil.model.wire.nodes import KeyEpoch
+from veil.secrecy.ceremony.publication import publication
+from veil.secrecy.fhe.circuits.spec import CircuitSpec
+from veil.secrecy.fhe.decryption.keyshare import KeyShare
+from veil.secrecy.fhe.encoding import default_encoding
+from veil.secrecy.fhe.encryption import publickey, vectors
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult
+from veil.secrecy.fhe.material import EpochMaterial
 
 SECRET = np.random.default_rng(1).integers(0, 2, vectors.DIMENSION).astype(np.int64)
 KEY = publickey.generate(SECRET, 2.0**-49.9, 1)

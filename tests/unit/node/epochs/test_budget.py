@@ -8,12 +8,12 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.doubles.disk_key import DISK_KEY
-from veil.monitoring import metrics
+from veil.base.monitoring import metrics
+from veil.base.types import Digest, Epoch, ObjectId, PeerId, RoundId
+from veil.model.store.journal import Journal, SpentRound
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.policy import DAY_S, ClusterPolicy
 from veil.node.epochs.budget import DecryptionBudget
-from veil.store.journal import Journal, SpentRound
-from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId
-from veil.wire.nodes import KeyEpoch
-from veil.wire.policy import DAY_S, ClusterPolicy
 
 ALICE, BOB = PeerId(b"a" * 32), PeerId(b"b" * 32)
 

@@ -8,16 +8,16 @@ import pytest
 from tests.doubles.mesh.faults import Hold
 from tests.unit.node.epochs.keeping import FakeChild, Keeping
 from tests.unit.node.epochs.published import MATERIAL, SECRET, others, published, sealed_to, share
-from veil.ceremony.publication import material_digests, material_of, publication
+from veil.base.identity import Identity
+from veil.base.types import Digest, Epoch, Figures
 from veil.errors import CiphertextInvalid, ClassUnreachable, ConfigInvalid, FheUnavailable, Untrusted
-from veil.fhe.encryption import publickey
-from veil.fhe.keys.ceremony import CeremonyResult
-from veil.identity import Identity
+from veil.model.wire.codec import encode, sha256
 from veil.node.epochs.evaluating import BUSY_RETRY_S, EVALUATOR_RETRY_S
 from veil.node.epochs.keeper import OVERLAP_S
 from veil.node.epochs.share_ownership import ShareClaims, ShareOwner
-from veil.types import Digest, Epoch, Figures
-from veil.wire.codec import encode, sha256
+from veil.secrecy.ceremony.publication import material_digests, material_of, publication
+from veil.secrecy.fhe.encryption import publickey
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult
 
 pytestmark = pytest.mark.looptime
 

@@ -8,15 +8,15 @@ from msgspec.structs import replace
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.node.epochs.published import others, published
 from tests.unit.node.world import World
+from veil.base.identity import Identity
+from veil.base.types import Address, ClusterId, Epoch, PeerId
 from veil.errors import StorageUnavailable
-from veil.identity import Identity
+from veil.model.store.rows import EpochRow, NodeRow
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.peers.consents import ConsentsAnswer, EpochConsent, OperatorConsent
+from veil.model.wire.signed import sign
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.gate import EPOCH_CONSENTS, EPOCHS_ASKED_MAX, EpochGate
-from veil.store.rows import EpochRow, NodeRow
-from veil.types import Address, ClusterId, Epoch, PeerId
-from veil.wire.codec import digest, encode
-from veil.wire.peers.consents import ConsentsAnswer, EpochConsent, OperatorConsent
-from veil.wire.signed import sign
 
 pytestmark = pytest.mark.looptime
 

@@ -5,21 +5,21 @@ from dataclasses import dataclass
 import pytest
 
 from tests.doubles.chain.registry import FAKE_PARTS
-from tests.unit.chain.events.projected import NAMESPACE, caught_up, following
+from tests.unit.cluster.chain.events.projected import NAMESPACE, caught_up, following
 from tests.unit.node.epochs.keeping import FakeChild, Keeping
 from tests.unit.node.epochs.published import MATERIAL, others, published, sealed_to
 from tests.unit.node.world import HELLO, World
-from veil.ceremony.publication import publication
-from veil.fhe.keys.ceremony import CeremonyResult
-from veil.identity import Identity
+from veil.base.identity import Identity
+from veil.base.types import Digest, Epoch, Generation, PeerId
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import canonical, digest, encode
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.objects import object_id
+from veil.model.wire.policy import DAY_S, NEW_CLUSTER, changed, signers_in, write_policy
+from veil.model.wire.signers import TrustedSigner
 from veil.node.epochs.facts import sealing_keys
-from veil.store.rows import EpochRow
-from veil.types import Digest, Epoch, Generation, PeerId
-from veil.wire.codec import canonical, digest, encode
-from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import object_id
-from veil.wire.policy import DAY_S, NEW_CLUSTER, changed, signers_in, write_policy
-from veil.wire.signers import TrustedSigner
+from veil.secrecy.ceremony.publication import publication
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult
 
 pytestmark = pytest.mark.looptime
 

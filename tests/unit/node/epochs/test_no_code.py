@@ -5,10 +5,10 @@ from msgspec.structs import replace
 
 from tests.unit.node.epochs.keeping import FakeChild, Keeping
 from tests.unit.node.epochs.published import MATERIAL, others, published
-from veil.ceremony.publication import blobs_of, material_of
+from veil.base.types import Digest
 from veil.errors import Untrusted
-from veil.types import Digest
-from veil.wire.codec import digest
+from veil.model.wire.codec import digest
+from veil.secrecy.ceremony.publication import blobs_of, material_of
 
 
 def test_a_new_epoch_is_keys_an_encoding_a_question_and_shares() -> None:

@@ -8,13 +8,13 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import World
-from veil.mesh.blobs import BlobStore
+from veil.base.types import Digest, Epoch, Secret
+from veil.cluster.mesh.blobs import BlobStore
+from veil.model.store.journal import Journal
+from veil.model.store.rows import EpochRow
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.epochs.retired import KEPT_S, RetiredEpochs
-from veil.store.journal import Journal
-from veil.store.rows import EpochRow
-from veil.types import Digest, Epoch, Secret
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch
 
 pytestmark = pytest.mark.looptime
 

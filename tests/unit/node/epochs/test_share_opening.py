@@ -11,23 +11,23 @@ from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.ceremony.joint_epochs import box, drafted, in_order, signed
 from tests.unit.node.epochs.keeping import Keeping
 from tests.unit.node.epochs.published import KEY, MATERIAL, others, published, share
-from veil.ceremony.publication import publication
-from veil.ceremony.sealing_keys import SealingKeys
+from tests.unit.secrecy.ceremony.joint_epochs import box, drafted, in_order, signed
+from veil.base.identity import peer_id_text
+from veil.base.types import Digest, Epoch
+from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import FheUnavailable, StorageUnavailable, Untrusted
-from veil.fhe.decryption.keyshare import KeyShare
-from veil.fhe.keys.ceremony import CeremonyResult
-from veil.identity import peer_id_text
-from veil.mesh.blobs import BlobStore
+from veil.model.store.journal import StoredShares
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.epochs.facts import epoch_facts
 from veil.node.epochs.retired import KEPT_S
 from veil.node.epochs.spent_keys import SpentSealingKeys
-from veil.store.journal import StoredShares
-from veil.types import Digest, Epoch
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch
+from veil.secrecy.ceremony.publication import publication
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
+from veil.secrecy.fhe.decryption.keyshare import KeyShare
+from veil.secrecy.fhe.keys.ceremony import CeremonyResult
 
 pytestmark = pytest.mark.looptime
 

@@ -3,9 +3,9 @@
 import itertools
 
 from tests.doubles.clocks import HandClock
+from veil.base.types import Obj
+from veil.model.store.objects import RV_BLOCK, ObjectStore
 from veil.node.instances.events import InstanceEvents
-from veil.store.objects import RV_BLOCK, ObjectStore
-from veil.types import Obj
 
 
 class Noted:

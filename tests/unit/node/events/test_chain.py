@@ -1,7 +1,8 @@
 """Events of the chain: what is worth a note, on what, and how far back."""
 
 from tests.unit.node.events.noted import Noted
-from veil.chain.ports import (
+from veil.base.types import Address, Digest, Generation, ObjectId, PeerId
+from veil.cluster.chain.ports import (
     Block,
     BlockEvents,
     ChainEvent,
@@ -12,10 +13,9 @@ from veil.chain.ports import (
     PolicyChanged,
     RegistryHead,
 )
-from veil.chain.records import DisputeStatus
+from veil.cluster.chain.records import DisputeStatus
 from veil.node.events.chain import ChainEvents
 from veil.node.instances.events import TTL_S
-from veil.types import Address, Digest, Generation, ObjectId, PeerId
 
 OPERATOR, DISPUTE, ACCUSED = Address("0x" + "Ab" * 20), Digest(b"d" * 32), PeerId(b"p" * 32)
 

@@ -1,8 +1,8 @@
 """Events of members: what is worth a note, and where the notes are."""
 
 from tests.unit.node.events.noted import Noted
+from veil.base.types import Obj
 from veil.node.events.nodes import NodeEvents, describe_change
-from veil.types import Obj
 
 
 def status(phase: str = "Active", mesh: str = "alive", **conditions: str) -> Obj:

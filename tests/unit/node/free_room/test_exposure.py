@@ -8,14 +8,14 @@ from unittest.mock import Mock, patch
 import pytest
 
 from tests.doubles.disk_key import DISK_KEY
-from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import HELLO
+from tests.unit.secrecy.access.whole_node import OWNER, whole_node
 from veil.api.access.read_only_accounts import ReadOnlyAccount, as_seen
 from veil.api.ports import Caller
 from veil.errors import StorageUnavailable
+from veil.model.store.journal import Journal
+from veil.model.store.journal.counters import Counters
 from veil.node.free_room.exposure import ALL_BITS, KNOWN_BITS, OTHERS, SAVE_S, Exposure, known_bits
-from veil.store.journal import Journal
-from veil.store.journal.counters import Counters
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from veil.base.types import Figures, Secret
+from veil.cli.node_backup.contents import FileFate, fates_in
 from veil.errors import ConfigInvalid
 from veil.node.free_room.secret_reserve import FILE, NO_RESERVE, SecretReserve, draw, load_reserve
-from veil.node_backup.contents import FileFate, fates_in
-from veil.types import Figures, Secret
 
 KEY = Secret(bytes(32))
 SIZE = Figures(cpu_milli=16_000, memory_bytes=62_500 << 20, disk_bytes=62_500 << 20, gpu_count=80)

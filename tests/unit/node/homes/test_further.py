@@ -5,21 +5,21 @@ from dataclasses import replace
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.tasks.pool_world import USER, target
+from tests.unit.features.task_pools.pool_world import USER, target
 from tests.unit.node.world import SeededRandom
-from tests.unit.objects.world import cluster
-from veil.access.access import Access
+from tests.unit.secrecy.objects.world import cluster
 from veil.api.kinds import KINDS
 from veil.api.targets import Options
 from veil.api.verbs import Verbs
-from veil.homes.automatic import AUTOMATIC, LABEL
-from veil.identity import peer_id_text
-from veil.mesh.ports import PeerState
+from veil.base.identity import peer_id_text
+from veil.cluster.mesh.ports import PeerState
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import namespace_id
 from veil.node.homes.further import FurtherHomes
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import namespace_id
+from veil.secrecy.access.access import Access
+from veil.secrecy.homes.automatic import AUTOMATIC, LABEL
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
 
 pytestmark = pytest.mark.looptime
 

@@ -9,29 +9,29 @@ from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import admitted
-from tests.unit.access.whole_node import bound
 from tests.unit.node.peers.names_scene import READY, SPACE, Scene
 from tests.unit.node.world import HELLO, World
+from tests.unit.secrecy.access.whole_node import bound
+from veil.base.identity import Identity
+from veil.base.types import ReplicaKey
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import Forbidden
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
+from veil.host.services.carrier.incoming import Incoming
+from veil.host.services.carrier.lookups import Lookups
+from veil.host.services.carrier.outgoing import Outgoing
+from veil.host.services.state import ServedInstance
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import object_id
+from veil.model.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, NamesDeposit, StandbyAnswer
+from veil.model.wire.peers.status import StatusRecord
+from veil.model.wire.placement.rounds import InstanceStatus, Renew
+from veil.model.wire.policy import DAY_S
 from veil.node.homes.capability import LISTEN_MAX_S, StartListening
 from veil.node.homes.committee import CommitteeLink, ShareHolders
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.keeper import FOLDER, NamesKeeper
 from veil.node.homes.standby import ask_committee
 from veil.node.peers.services import PERIOD_S, RETURN_S
-from veil.services.carrier.incoming import Incoming
-from veil.services.carrier.lookups import Lookups
-from veil.services.carrier.outgoing import Outgoing
-from veil.services.state import ServedInstance
-from veil.types import ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
-from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, NamesDeposit, StandbyAnswer
-from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import InstanceStatus, Renew
-from veil.wire.policy import DAY_S
 
 pytestmark = pytest.mark.looptime
 
@@ -119,7 +119,7 @@ class Outage(Scene):
 @pytest.fixture
 async def scene(tmp_path, monkeypatch):
     for module in ("incoming", "outgoing"):
-        monkeypatch.setattr(f"veil.services.carrier.{module}.time", AsyncMock(time=LoopClock().now_s))
+        monkeypatch.setattr(f"veil.host.services.carrier.{module}.time", AsyncMock(time=LoopClock().now_s))
     return await Outage(tmp_path).start()
 
 

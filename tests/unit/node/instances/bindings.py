@@ -1,10 +1,10 @@
 """Makes the bindings that a node's journal would hold."""
 
 from tests.unit.node.world import FIGURES, HELLO, TEMPLATE
-from veil.store.journal import Binding
-from veil.types import Generation, ObjectId
-from veil.wire.codec import encode
-from veil.wire.objects import Body
+from veil.base.types import Generation, ObjectId
+from veil.model.store.journal import Binding
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Body
 
 FIRST = Generation(1)
 

@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from veil.agent.plan.keys import DesiredInstance
-from veil.store.journal import Binding
-from veil.wire.codec import encode
-from veil.wire.objects import Body
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.model.store.journal import Binding
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Body
 
 
 def binding_of(one: DesiredInstance) -> Binding:

@@ -1,8 +1,8 @@
 """What a node reports of the first replica of `hello`."""
 
 from tests.unit.node.world import HELLO, World
-from veil.types import Obj, ObjectId
-from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
+from veil.base.types import Obj, ObjectId
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf
 
 RUNNING = InstanceStatus(phase="Running", ready=True, restarts=2, started_s=1_700_000_000, observed_s=1_700_000_005)
 

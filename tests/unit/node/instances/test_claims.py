@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from tests.unit.node.instances.bindings import binding
+from veil.base.types import Generation
+from veil.model.wire.objects import object_id
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.claims import LocalNode, replicas_waiting_for_claims
-from veil.types import Generation
-from veil.wire.objects import object_id
-from veil.wire.placement.rounds import InstanceStatus
 
 STATUSES: dict[str, Any] = {
     "runs": {"phase": "Running"},

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.unit.node.world import HELLO, World
+from veil.base.types import Generation
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances import reports
-from veil.types import Generation
-from veil.wire.placement.rounds import InstanceStatus
 
 
 @pytest.mark.parametrize(("kept", "shown"), [(2, ["EpochMissing"]), (1, [])])

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.unit.node.events.noted import Noted, instance
+from veil.base.types import Obj
 from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, events_for_change
-from veil.types import Obj
 
 PLACEMENT = {"shard": 3, "sequence": 7}
 

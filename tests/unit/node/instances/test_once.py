@@ -9,16 +9,16 @@ from tests.unit.node.instances.bindings import FIRST, binding
 from tests.unit.node.instances.reported import RUNNING, bound, first, no, yes
 from tests.unit.node.world import HELLO, TEMPLATE, World
 from veil.api.kubernetes.pods import identity
+from veil.base.types import Obj, ReplicaKey
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Body
+from veil.model.wire.peers.containers import ContainerEnd, ContainerReport
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import Steering
 from veil.node.instances.once import UNDOUBTED_MAX_S
 from veil.node.instances.replicas import desired_instances
-from veil.objects.metadata.owners import UNREPORTED_MAX_S, awaits_node
-from veil.placement.settings import LAN
-from veil.types import Obj, ReplicaKey
-from veil.wire.codec import encode
-from veil.wire.objects import Body
-from veil.wire.peers.containers import ContainerEnd, ContainerReport
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import Steering
+from veil.secrecy.objects.metadata.owners import UNREPORTED_MAX_S, awaits_node
+from veil.secrecy.placement.settings import LAN
 
 pytestmark = pytest.mark.looptime
 

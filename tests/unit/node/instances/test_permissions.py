@@ -11,24 +11,24 @@ from tests.doubles.api import a_workload
 from tests.unit.node.instances.bindings import FIRST
 from tests.unit.node.instances.reported import first
 from tests.unit.node.world import HELLO, OPERATOR, TEMPLATE, World
-from veil.agent.machine.consent import Consent
-from veil.agent.volumes.nfs import NfsMounts
 from veil.api.fits.trials import trial_of, workload_of
-from veil.chain.records import organisation_role
+from veil.base.types import Address, Obj
 from veil.cli.diagnosis.explanations import Cause, explanation
 from veil.cli.diagnosis.why import Diagnosis, of_workload
+from veil.cluster.chain.records import organisation_role
+from veil.host.agent.machine.consent import Consent
+from veil.host.agent.volumes.nfs import NfsMounts
+from veil.model.store.rows import NodeRow, OrganisationRow
+from veil.model.wire.codec import encode
+from veil.model.wire.needs import SHARED, MachineNeeds
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import Body, encode_envelope
+from veil.model.wire.offers import NodeOffers
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import Steering, place_of
 from veil.node.grants import Grants
 from veil.node.instances.permissions import LIKE_FULL, needed_permissions
 from veil.node.trial_terms import ClusterTerms
-from veil.store.rows import NodeRow, OrganisationRow
-from veil.types import Address, Obj
-from veil.wire.codec import encode
-from veil.wire.needs import SHARED, MachineNeeds
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import Body, encode_envelope
-from veil.wire.offers import NodeOffers
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import Steering, place_of
 
 pytestmark = pytest.mark.looptime
 

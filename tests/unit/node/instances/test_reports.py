@@ -14,8 +14,19 @@ from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, World
 from veil.api.kinds import WORKLOAD
 from veil.api.kubernetes.pods import identity
 from veil.api.kubernetes.tables import cell
-from veil.identity import Identity
-from veil.manifest.schemas import schema
+from veil.base.identity import Identity
+from veil.base.types import Address, Generation, ObjectId, ReplicaKey
+from veil.model.manifest.schemas import schema
+from veil.model.rollout.instance import STOPPED, desired_and_observed, new_instance
+from veil.model.rollout.plan import next_step
+from veil.model.rollout.pod_identity import changed, ended
+from veil.model.rollout.status import workload_status
+from veil.model.store.journal import Binding
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Body, object_id
+from veil.model.wire.peers.containers import ContainerReport
+from veil.model.wire.placement.rounds import Countersigned, InstanceStatus
 from veil.node.controllers import visible_to_controllers
 from veil.node.instances import reports
 from veil.node.instances.replicas import (
@@ -26,18 +37,7 @@ from veil.node.instances.replicas import (
     wanted_replicas,
 )
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
-from veil.placement.settings import LAN
-from veil.rollout.instance import STOPPED, desired_and_observed, new_instance
-from veil.rollout.plan import next_step
-from veil.rollout.pod_identity import changed, ended
-from veil.rollout.status import workload_status
-from veil.store.journal import Binding
-from veil.store.rows import NodeRow
-from veil.types import Address, Generation, ObjectId, ReplicaKey
-from veil.wire.codec import encode
-from veil.wire.objects import Body, object_id
-from veil.wire.peers.containers import ContainerReport
-from veil.wire.placement.rounds import Countersigned, InstanceStatus
+from veil.secrecy.placement.settings import LAN
 
 pytestmark = pytest.mark.looptime
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from tests.unit.agent.host import Host
+from tests.unit.host.agent.host import Host
 from tests.unit.node.instances.journaled import binding_of
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.lifecycle import SleepAction
 from veil.errors import ContainerFailed, StorageUnavailable
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.lifecycle import SleepAction
 from veil.node.instances.shutdown import Hooks, Shutdown, hooks_in
 
 pytestmark = pytest.mark.looptime

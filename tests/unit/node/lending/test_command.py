@@ -9,23 +9,23 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.roles import a_binding, asking
-from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR
-from veil.agent.machine.use import Used
+from tests.unit.secrecy.access.whole_node import OWNER, whole_node
 from veil.cli.diagnosis import lending_checks, view_checks
 from veil.cli.main import run
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.requests import LENDING_PATH
-from veil.lending.guest_book import GuestBook
-from veil.lending.stored import read_terms
-from veil.lending.terms import WHATEVER_IS_FREE
+from veil.host.agent.machine.use import Used
+from veil.host.lending.guest_book import GuestBook
+from veil.host.lending.stored import read_terms
+from veil.host.lending.terms import WHATEVER_IS_FREE
+from veil.model.store.rows import OrganisationRow
+from veil.model.wire.codec import encode
+from veil.model.wire.steering import Steering
 from veil.node.lending.capability import LendingCapability
 from veil.node.lending.machine import lendable_machine
 from veil.node.roles.capability import RolesCapability
-from veil.placement.rules.eligibility import find_workload
-from veil.store.rows import OrganisationRow
-from veil.wire.codec import encode
-from veil.wire.steering import Steering
+from veil.secrecy.placement.rules.eligibility import find_workload
 
 pytestmark = pytest.mark.long(in_ci=True)
 
@@ -90,7 +90,7 @@ async def test_terms_hold_when_the_command_returns(here):
 async def test_a_machine_that_cannot_answer_guests_says_what_they_read(here, monkeypatch):
     desk = next(part for part in here.node.capabilities if isinstance(part, LendingCapability))._desk
     desk._settings = replace(desk._settings, runtime="containerd", containerd_socket=here.directory / "socket")
-    monkeypatch.setattr("veil.runtime.containerd.isolation.answers.KERNEL_HOLDING", (99, 0))
+    monkeypatch.setattr("veil.host.runtime.containerd.isolation.answers.KERNEL_HOLDING", (99, 0))
     for line in ("lend", "lend --to lab"):
         assert "memory and load by sysinfo(2): Linux is older than 5.19; install a newer kernel" in await here.veil(line)
 

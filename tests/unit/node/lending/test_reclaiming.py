@@ -8,17 +8,17 @@ from unittest.mock import Mock
 import pytest
 
 from tests.unit.node.placed import guests_in
-from tests.unit.placement.simulator.cluster import SETTINGS, SMALL, Cluster
-from veil.lending.hours import read_hours
-from veil.lending.terms import Terms
+from tests.unit.secrecy.placement.simulator.cluster import SETTINGS, SMALL, Cluster
+from veil.base.types import NOTHING, rfc3339
+from veil.host.lending.hours import read_hours
+from veil.host.lending.terms import Terms
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import place_of
 from veil.node.draining import Draining
 from veil.node.lending.reclaiming import LendingNode, Reclaiming
-from veil.placement.ports import Asker
-from veil.placement.rules.eligibility import find_workload
-from veil.placement.settings import LAN
-from veil.types import NOTHING, rfc3339
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import place_of
+from veil.secrecy.placement.ports import Asker
+from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.settings import LAN
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long]
 
@@ -141,7 +141,7 @@ async def test_a_guest_leaves_at_closing_time_and_returns_at_opening_time(cluste
 
 async def test_a_stay_outlasts_a_restart_and_keeps_its_workload_away(cluster, monkeypatch):
     async with cluster:
-        monkeypatch.setattr("veil.lending.stays.AWAY_S", 30)
+        monkeypatch.setattr("veil.host.lending.stays.AWAY_S", 30)
         lender, key = await with_database(cluster)
         lender.change(Terms(share=SMALL, longest_stay_s=20, notice_s=5))
         await lender.run(10)

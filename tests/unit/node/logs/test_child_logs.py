@@ -10,14 +10,14 @@ from typing import Any, cast
 
 import pytest
 
-from veil.mesh.child import Child
+from veil.base.output.log_format import level_of
+from veil.base.processes.log_files import LOG_MAX_BYTES
+from veil.cluster.mesh.child import Child
+from veil.host.services.carrier.lookups import Lookups
+from veil.host.services.carrier.sites import Sites
+from veil.host.services.state import SITES_LOG, CarrierState
 from veil.node.child_logs import CONTROLLERS_LOG, READ_MAX_BYTES, ChildLogs
 from veil.node.log_lines import JournalHandler, goes_to_journal
-from veil.output.log_format import level_of
-from veil.processes.log_files import LOG_MAX_BYTES
-from veil.services.carrier.lookups import Lookups
-from veil.services.carrier.sites import Sites
-from veil.services.state import SITES_LOG, CarrierState
 
 
 def use_journal(monkeypatch: pytest.MonkeyPatch) -> None:

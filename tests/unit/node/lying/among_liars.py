@@ -14,40 +14,40 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec.structs import replace
 
 from tests.doubles.api import FakeWriter
-from tests.unit.access.whole_node import OWNER, SPACE, Whole, bound
-from tests.unit.node.tasks.pool_world import USER, pod_spec, target
+from tests.unit.features.task_pools.pool_world import USER, pod_spec, target
 from tests.unit.node.world import HELLO
-from tests.unit.placement.simulator.doubles import identity_of, key_epoch_of, parts_of
-from veil.access.table import Content
+from tests.unit.secrecy.access.whole_node import OWNER, SPACE, Whole, bound
+from tests.unit.secrecy.placement.simulator.doubles import identity_of, key_epoch_of, parts_of
 from veil.api.kinds import BARE_POD, KINDS, SECRET, TASKPOOL, WORKLOAD
 from veil.api.kubernetes.endpoints import endpoints
 from veil.api.targets import Options
 from veil.api.verbs import Verbs
+from veil.base.identity import Identity
 from veil.errors import VeilError
-from veil.identity import Identity
-from veil.manifest.claims import place_of_claim
+from veil.features.task_pools.capability import TasksCapability
+from veil.host.services.state import ServiceAddress
+from veil.model.manifest.claims import place_of_claim
+from veil.model.store.rows import LogRow, NodeRow
+from veil.model.wire import objects
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import Body, Envelope, object_id, read_envelope
+from veil.model.wire.peers.services import ServicesQuestion
+from veil.model.wire.peers.status import STATUS, StatusBatch, StatusRecord
+from veil.model.wire.peers.tasks import TASKS, TasksAnswer, TasksQuestion
+from veil.model.wire.placement.endorsements import EndorsedLeaves, Endorsements
+from veil.model.wire.placement.holders import Holding, digest_of, name_of
+from veil.model.wire.placement.rounds import InstanceStatus, MessageBundle, Renew
+from veil.model.wire.policy import ClusterPolicy, write_policy
+from veil.model.wire.sealed import make_part, new_content_key, pad_to_class
+from veil.model.wire.signed import sign
+from veil.model.wire.steering import is_at
 from veil.node.peers import uplinks
-from veil.node.tasks.capability import TasksCapability
-from veil.placement.gate.claims import ReplicaClaim, endorsement_of
-from veil.placement.log.leaves import make_bound
-from veil.placement.messages import open_any
-from veil.placement.rules.ranking import shard_of
-from veil.services.state import ServiceAddress
-from veil.store.rows import LogRow, NodeRow
-from veil.wire import objects
-from veil.wire.codec import decode, encode
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import Body, Envelope, object_id, read_envelope
-from veil.wire.peers.services import ServicesQuestion
-from veil.wire.peers.status import STATUS, StatusBatch, StatusRecord
-from veil.wire.peers.tasks import TASKS, TasksAnswer, TasksQuestion
-from veil.wire.placement.endorsements import EndorsedLeaves, Endorsements
-from veil.wire.placement.holders import Holding, digest_of, name_of
-from veil.wire.placement.rounds import InstanceStatus, MessageBundle, Renew
-from veil.wire.policy import ClusterPolicy, write_policy
-from veil.wire.sealed import make_part, new_content_key, pad_to_class
-from veil.wire.signed import sign
-from veil.wire.steering import is_at
+from veil.secrecy.access.table import Content
+from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of
+from veil.secrecy.placement.log.leaves import make_bound
+from veil.secrecy.placement.messages import open_any
+from veil.secrecy.placement.rules.ranking import shard_of
 
 HOME = identity_of(0, Identity)
 HOST, MEMBER, LIAR = ("0x" + digit * 40 for digit in "123")

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.access.whole_node import whole_node
 from tests.unit.node.lying.among_liars import HOME, AmongLiars
+from tests.unit.secrecy.access.whole_node import whole_node
 from veil.node.parts import foundation
 
 

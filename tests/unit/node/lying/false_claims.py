@@ -1,18 +1,18 @@
 """The claims that one organisation can make up, and what it sends in each of the peer protocols to have them believed."""
 
-from tests.unit.access.questions import example_with, questions, signed_by
 from tests.unit.node.lying.among_liars import RUNNING, WORKLOADS
-from veil.placement.gate.claims import ReplicaClaim
-from veil.placement.log.leaves import key_of, make_bound
-from veil.placement.messages import ROUND_MESSAGES
-from veil.placement.reasons import STOPPED
-from veil.placement.rules.ranking import shard_of
-from veil.wire.codec import encode
-from veil.wire.placement.endorsements import Endorsements
-from veil.wire.placement.holders import EndorsedHolding
-from veil.wire.placement.renewals import Renewals
-from veil.wire.placement.rounds import Countersignature, Countersigned, InstanceStatus, MessageBundle, PendingReason, Renew
-from veil.wire.sealed import pad_to_class
+from tests.unit.secrecy.access.questions import example_with, questions, signed_by
+from veil.model.wire.codec import encode
+from veil.model.wire.placement.endorsements import Endorsements
+from veil.model.wire.placement.holders import EndorsedHolding
+from veil.model.wire.placement.renewals import Renewals
+from veil.model.wire.placement.rounds import Countersignature, Countersigned, InstanceStatus, MessageBundle, PendingReason, Renew
+from veil.model.wire.sealed import pad_to_class
+from veil.secrecy.placement.gate.claims import ReplicaClaim
+from veil.secrecy.placement.log.leaves import key_of, make_bound
+from veil.secrecy.placement.messages import ROUND_MESSAGES
+from veil.secrecy.placement.reasons import STOPPED
+from veil.secrecy.placement.rules.ranking import shard_of
 
 ENDED = InstanceStatus(phase="Terminating", reason=STOPPED)
 

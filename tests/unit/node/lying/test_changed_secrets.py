@@ -8,27 +8,27 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from msgspec import structs
 
+from tests.unit.features.task_pools.pool_world import pod_spec
 from tests.unit.node.lying.among_liars import DATABASE, HOME, HOST, RUNNING
-from tests.unit.node.tasks.pool_world import pod_spec
-from veil.access.table import Content
 from veil.api.kinds import SECRET, WORKLOAD
 from veil.api.kubernetes.unreached import unreached_by
-from veil.manifest.references import gather_contents
-from veil.mesh.ports import PeerState
+from veil.cluster.mesh.ports import PeerState
+from veil.model.manifest.references import gather_contents
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.compatibility import ENDORSEMENTS
+from veil.model.wire.objects import KINDS, Body, object_id
+from veil.model.wire.peers.status import STATUS, StatusRecord
+from veil.model.wire.peers.updates import KEYS_DEPOSIT, OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
+from veil.model.wire.placement.rounds import Renew
+from veil.model.wire.presence import Presence
 from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
 from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
 from veil.node.parts.later_parts import Duty
 from veil.node.updates.capability import UpdatesCapability
 from veil.node.updates.fetching import HOME_PATIENCE_S
-from veil.placement.gate.claims import ReplicaClaim
-from veil.wire.codec import decode, encode
-from veil.wire.compatibility import ENDORSEMENTS
-from veil.wire.objects import KINDS, Body, object_id
-from veil.wire.peers.status import STATUS, StatusRecord
-from veil.wire.peers.updates import KEYS_DEPOSIT, OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
-from veil.wire.placement.rounds import Renew
-from veil.wire.presence import Presence
+from veil.secrecy.access.table import Content
+from veil.secrecy.placement.gate.claims import ReplicaClaim
 
 pytestmark = pytest.mark.looptime
 

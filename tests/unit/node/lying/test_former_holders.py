@@ -2,20 +2,20 @@
 
 import pytest
 
-from tests.unit.access.whole_node import SPACE
+from tests.unit.features.task_pools.pool_world import pod_spec
 from tests.unit.node.lying.among_liars import RUNNING
 from tests.unit.node.lying.false_claims import ENDED
-from tests.unit.node.tasks.pool_world import pod_spec
 from tests.unit.node.world import HELLO
+from tests.unit.secrecy.access.whole_node import SPACE
 from veil.api.kinds import WORKLOAD
+from veil.model.wire.compatibility import ENDORSEMENTS
+from veil.model.wire.peers.services import ServicesQuestion
+from veil.model.wire.peers.status import STATUS, StatusRecord
+from veil.model.wire.placement.rounds import InstanceStatus, Renew
 from veil.node.instances import ended_claims
 from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.former_holders import PATIENCE_LEASES, FormerHolders
-from veil.placement.log.leaves import key_of
-from veil.wire.compatibility import ENDORSEMENTS
-from veil.wire.peers.services import ServicesQuestion
-from veil.wire.peers.status import STATUS, StatusRecord
-from veil.wire.placement.rounds import InstanceStatus, Renew
+from veil.secrecy.placement.log.leaves import key_of
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long(in_ci=True)]
 

@@ -8,25 +8,25 @@ import pytest
 from tests.doubles.image_archives import layer_with, write_archive
 from tests.seeds import SEED
 from tests.unit.node.lying.among_liars import DATABASE, HOME, LIAR
-from veil.agent.plan.builds import by_digest
-from veil.channel.remarks import remarks_heard
+from veil.base.settings.groups import KubernetesSettings
+from veil.cluster.channel.remarks import remarks_heard
 from veil.errors import DigestMismatch, Forbidden, ImageUnavailable, MeshUnavailable
-from veil.manifest.machine_needs import with_digests
+from veil.features.kubernetes_member.objects.refusal import refusal
+from veil.host.agent.plan.builds import by_digest
+from veil.host.runtime.images.layout import LayoutSource
+from veil.host.runtime.images.namespace_images import NamespaceImages
+from veil.host.runtime.images.oci import Descriptor, resolve, sha256
+from veil.host.runtime.images.reference import parse_reference
+from veil.model.manifest.machine_needs import with_digests
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.compatibility import HOME_IMAGES
+from veil.model.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
+from veil.model.wire.needs import MachineNeeds
+from veil.model.wire.peers.status import STATUS
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.images.fetching import PIECE_S, HomeSource
 from veil.node.parts.home_images import home_images
-from veil.placement.gate.claims import ReplicaClaim
-from veil.pods.objects.refusal import refusal
-from veil.runtime.images.layout import LayoutSource
-from veil.runtime.images.namespace_images import NamespaceImages
-from veil.runtime.images.oci import Descriptor, resolve, sha256
-from veil.runtime.images.reference import parse_reference
-from veil.settings.groups import KubernetesSettings
-from veil.wire.codec import decode, encode
-from veil.wire.compatibility import HOME_IMAGES
-from veil.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
-from veil.wire.needs import MachineNeeds
-from veil.wire.peers.status import STATUS
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.placement.gate.claims import ReplicaClaim
 
 pytestmark = pytest.mark.looptime
 

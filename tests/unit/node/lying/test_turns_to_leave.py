@@ -6,26 +6,26 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.doubles.api import FakeWriter
-from tests.unit.access.whole_node import SPACE
+from tests.unit.features.task_pools.pool_world import USER
 from tests.unit.node.lying.among_liars import HOME, RUNNING
-from tests.unit.node.tasks.pool_world import USER
 from tests.unit.node.world import HELLO
+from tests.unit.secrecy.access.whole_node import SPACE
 from veil.api.kinds import DISRUPTION_BUDGET, KUBERNETES_BUDGET
 from veil.api.targets import Options, RequestTarget
 from veil.api.verbs import Verbs
+from veil.base.types import ReplicaKey
 from veil.client.requests import MERGE
-from veil.manifest.kubernetes.disruption_budgets import KIND, VERSION, is_unshared
-from veil.mesh.ports import PeerState
+from veil.cluster.mesh.ports import PeerState
+from veil.model.manifest.kubernetes.disruption_budgets import KIND, VERSION, is_unshared
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.compatibility import ENDORSEMENTS
+from veil.model.wire.peers.status import STATUS
+from veil.model.wire.placement.moves import MOVE_TURNS, TurnsAnswer, TurnsQuestion
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.presence import Presence
 from veil.node.moves.asking import UNJUDGED_MAX_S
 from veil.node.moves.capability import MovesCapability
-from veil.placement.gate.claims import ReplicaClaim
-from veil.types import ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.compatibility import ENDORSEMENTS
-from veil.wire.peers.status import STATUS
-from veil.wire.placement.moves import MOVE_TURNS, TurnsAnswer, TurnsQuestion
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.presence import Presence
+from veil.secrecy.placement.gate.claims import ReplicaClaim
 
 pytestmark = pytest.mark.looptime
 

@@ -2,25 +2,25 @@
 
 import pytest
 
-from tests.unit.access.questions import OF_THE_MESH
-from tests.unit.access.whole_node import OWNER, SPACE
 from tests.unit.node.lying.among_liars import HOLDERS_GET, HOST, LIAR, RUNNING
 from tests.unit.node.lying.false_claims import all_lies, appended, claiming, countersigned, with_all_signatures
-from veil.access.table import REQUESTS
-from veil.chain.records import Right
-from veil.mesh.ports import PeerState
+from tests.unit.secrecy.access.questions import OF_THE_MESH
+from tests.unit.secrecy.access.whole_node import OWNER, SPACE
+from veil.cluster.chain.records import Right
+from veil.cluster.mesh.ports import PeerState
+from veil.model.wire.compatibility import ENDORSEMENTS, TASK_POOLS
+from veil.model.wire.peers.services import STANDBY_NAMES, StandbyQuestion
+from veil.model.wire.peers.status import StatusRecord
+from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.keeper import LISTEN_S
 from veil.node.instances.ended_claims import EndedClaims
-from veil.placement.committee.holders import KnownHolders
-from veil.placement.gate import holders
-from veil.placement.gate.claims import ReplicaClaim
-from veil.placement.gate.holders import HolderGate
-from veil.placement.local import Local
-from veil.placement.log.bindings import is_bound
-from veil.wire.compatibility import ENDORSEMENTS, TASK_POOLS
-from veil.wire.peers.services import STANDBY_NAMES, StandbyQuestion
-from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import Renew
+from veil.secrecy.access.table import REQUESTS
+from veil.secrecy.placement.committee.holders import KnownHolders
+from veil.secrecy.placement.gate import holders
+from veil.secrecy.placement.gate.claims import ReplicaClaim
+from veil.secrecy.placement.gate.holders import HolderGate
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.log.bindings import is_bound
 
 pytestmark = pytest.mark.looptime
 

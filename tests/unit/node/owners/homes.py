@@ -7,11 +7,11 @@ from typing import Any
 from tests.unit.node.records.home import YOU, Home, a_home
 from veil.api.kinds import BARE_POD, KINDS
 from veil.api.targets import Options, RequestTarget
+from veil.base.identity import peer_id_text
+from veil.base.types import Obj
 from veil.client.requests import MERGE
-from veil.identity import peer_id_text
+from veil.model.wire.compatibility import SHARED_METADATA
 from veil.node.owners.collector import GarbageCollector
-from veil.types import Obj
-from veil.wire.compatibility import SHARED_METADATA
 
 HOLD = "example.org/hold"
 

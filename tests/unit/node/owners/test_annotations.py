@@ -8,16 +8,16 @@ import pytest
 from tests.unit.node.owners.homes import HOLD, Homes, config, namespace, pod, reference, where
 from tests.unit.node.records.home import YOU, a_home, claim, deployment
 from veil.api.targets import Options
-from veil.channel.remarks import remarks_heard
+from veil.base.types import Digest, Obj
 from veil.client.requests import APPLY
+from veil.cluster.channel.remarks import remarks_heard
 from veil.errors import Conflict, Forbidden, LimitExceeded
-from veil.objects.contents import Contents
-from veil.objects.metadata.notes import shown_digest, with_pod_notes
-from veil.objects.metadata.owners import row_of
-from veil.objects.metadata.resealing import NotesResealing
-from veil.objects.sealing import SEALED_BODY_MAX_BYTES
-from veil.types import Digest, Obj
-from veil.wire.compatibility import SHARED_METADATA
+from veil.model.wire.compatibility import SHARED_METADATA
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.metadata.notes import shown_digest, with_pod_notes
+from veil.secrecy.objects.metadata.owners import row_of
+from veil.secrecy.objects.metadata.resealing import NotesResealing
+from veil.secrecy.objects.sealing import SEALED_BODY_MAX_BYTES
 
 SITE = {"defaultBackend": {"service": {"name": "a", "port": {"number": 80}}}}
 INGRESS = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "a"}, "spec": SITE}

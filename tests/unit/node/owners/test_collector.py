@@ -8,11 +8,11 @@ from msgspec import structs
 from tests.unit.node.owners.homes import HOLD, Homes, config, pod, reference, where
 from tests.unit.node.records.home import YOU, claim, deployment, statefulset
 from veil.api.kinds import POD
-from veil.channel.remarks import remarks_heard
-from veil.objects.metadata.notes import Owner
-from veil.objects.metadata.owners import is_gone
-from veil.rollout.instance import desired_of
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.cluster.channel.remarks import remarks_heard
+from veil.model.rollout.instance import desired_of
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
+from veil.secrecy.objects.metadata.notes import Owner
+from veil.secrecy.objects.metadata.owners import is_gone
 
 
 async def test_dependents_end_with_their_last_owner_also_if_its_name_returns(homes: Homes) -> None:

@@ -5,8 +5,8 @@ import pytest
 from tests.unit.node.owners.homes import HOLD, Homes, config, namespace, pod, reference
 from tests.unit.node.records.home import claim, deployment
 from veil.errors import ManifestInvalid, Refused
-from veil.gitops.finalizer import FINALIZER
-from veil.rollout.instance import desired_of
+from veil.features.gitops.finalizer import FINALIZER
+from veil.model.rollout.instance import desired_of
 
 
 async def test_an_object_stays_until_its_last_finalizer_is_gone(homes: Homes) -> None:

@@ -6,18 +6,18 @@ from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import admitted
 from tests.doubles.mesh.network import FakeMesh
 from tests.unit.node.world import HELLO, World
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
+from veil.base.identity import Identity
+from veil.base.types import Obj, PeerId
+from veil.cluster.mesh.ports import PeerState
+from veil.host.services.state import CarrierState, ServedInstance, StateFile
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.objects import object_id
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import ServiceDirectory
-from veil.services.state import CarrierState, ServedInstance, StateFile
-from veil.services.supervisor import CarrierSupervisor
-from veil.store.objects import ObjectStore
-from veil.types import Obj, PeerId
-from veil.wire.objects import object_id
-from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 
 SPACE = object_id("default", "")[:16]
 READY = InstanceStatus(phase="Running", ready=True, observed_s=5)

@@ -7,18 +7,18 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.placement.simulator.cluster import Cluster
-from tests.unit.placement.simulator.doubles import key_epoch_of
-from veil.access.access import Access
+from tests.unit.secrecy.placement.simulator.cluster import Cluster
+from tests.unit.secrecy.placement.simulator.doubles import key_epoch_of
+from veil.base.types import PeerId, RoundId
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import ChainUnavailable, Forbidden, InvalidInput, MeshUnavailable, NotFound
-from veil.mesh.ports import PeerState
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.merkle import is_in, leaf_hash
+from veil.model.wire.peers.audits import AuditAnswer, AuditQuestion
+from veil.model.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 from veil.node.peers.auditing import AUDIT, Auditing, parse_name
-from veil.placement.rules.ranking import shard_of
-from veil.types import PeerId, RoundId
-from veil.wire.codec import decode, encode
-from veil.wire.merkle import is_in, leaf_hash
-from veil.wire.peers.audits import AuditAnswer, AuditQuestion
-from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.secrecy.access.access import Access
+from veil.secrecy.placement.rules.ranking import shard_of
 
 pytestmark = pytest.mark.looptime
 

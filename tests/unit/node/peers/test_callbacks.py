@@ -7,18 +7,18 @@ import pytest
 
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import OPERATOR, World
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
+from veil.base.identity import Identity
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import PeerState
+from veil.host.services.meeting import TOKEN_S, read_token
+from veil.host.services.state import DIALS_OUT, ServiceAddress, StateFile
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ADDRESS_S, Reachability
-from veil.services.meeting import TOKEN_S, read_token
-from veil.services.state import DIALS_OUT, ServiceAddress, StateFile
-from veil.services.supervisor import CarrierSupervisor
-from veil.store.rows import NodeRow
-from veil.types import PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 
 pytestmark = pytest.mark.looptime
 

@@ -9,12 +9,10 @@ from msgspec.structs import replace
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.peers.words_scene import KEY, Scene, troubled
 from veil.api.kubernetes.pod_status import PodStatus
-from veil.manifest.validation import rules
-from veil.node.peers.containers import CONTAINERS, MeshContainers
-from veil.node.peers.words import ASKED_AGAIN_S, WORDS_S
-from veil.types import Obj
-from veil.wire.codec import decode, encode
-from veil.wire.peers.containers import (
+from veil.base.types import Obj
+from veil.model.manifest.validation import rules
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.containers import (
     REPLICA_LAST_WORDS_MAX_BYTES,
     REPLICAS_MAX,
     ContainerEnd,
@@ -22,7 +20,9 @@ from veil.wire.peers.containers import (
     ContainersAnswer,
     ContainersQuestion,
 )
-from veil.wire.placement.rounds import InstanceStatus
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.node.peers.containers import CONTAINERS, MeshContainers
+from veil.node.peers.words import ASKED_AGAIN_S, WORDS_S
 
 
 @pytest.fixture

@@ -6,12 +6,12 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.node.world import HELLO, World
+from veil.base.identity import seal
+from veil.base.types import Digest
 from veil.errors import Untrusted
-from veil.identity import seal
-from veil.objects.contents import Contents
-from veil.types import Digest
-from veil.wire.codec import decode, encode
-from veil.wire.objects import SealedPart, object_id
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import SealedPart, object_id
+from veil.secrecy.objects.contents import Contents
 
 pytestmark = pytest.mark.looptime
 

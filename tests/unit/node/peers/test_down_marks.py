@@ -15,21 +15,21 @@ from tests.doubles.chain.registry import FakeChain, fake_signature
 from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.node.world import SeededRandom
-from veil.chain.events.projector import follow
-from veil.chain.ports import NodeMarkedDown, NodeMarkedUp
+from veil.base.identity import Identity
+from veil.base.types import Address, PeerId, Secret
+from veil.cluster.chain.events.projector import follow
+from veil.cluster.chain.ports import NodeMarkedDown, NodeMarkedUp
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import ChainUnavailable
-from veil.identity import Identity
-from veil.mesh.ports import PeerState
+from veil.model.store.projection import Projection
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.nodes import prove_possession
+from veil.model.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
 from veil.node.peers.down_marks import CHECK_S, MARK_DOWN, MARKS_OF_PEER, DownMarks
 from veil.node.view import NodeView
-from veil.placement.liveness import MeshLiveness
-from veil.placement.local import Local
-from veil.placement.settings import DEV
-from veil.store.projection import Projection
-from veil.types import Address, PeerId, Secret
-from veil.wire.codec import decode, encode
-from veil.wire.nodes import prove_possession
-from veil.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
+from veil.secrecy.placement.liveness import MeshLiveness
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.settings import DEV
 
 pytestmark = pytest.mark.looptime
 ADMIN = Address("0x" + "99" * 20)

@@ -9,14 +9,14 @@ import pytest
 from tests.doubles.holders import ShownHolders
 from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, SeededRandom, World
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Generation, Obj, PeerId, ReplicaKey
 from veil.errors import ContainerFailed, Forbidden, NotFound, VeilError
-from veil.identity import Identity, peer_id_text
+from veil.host.runtime.ports import ExecSession
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
+from veil.model.wire.presence import Presence
 from veil.node.peers.execs import INPUT, NEXT, OPEN, SESSION_IDLE_S, SESSIONS_MAX, MeshExecs
-from veil.runtime.ports import ExecSession
-from veil.types import Generation, Obj, PeerId, ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
-from veil.wire.presence import Presence
 
 pytestmark = pytest.mark.looptime
 

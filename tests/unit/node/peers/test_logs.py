@@ -8,16 +8,16 @@ import pytest
 
 from tests.unit.node.world import HELLO, OPERATOR, SeededRandom, World
 from veil.api.streams.logs import ENDED
-from veil.chain.records import Right, role_address, role_id
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Address, Generation, LogOptions, Obj, PeerId, ReplicaKey
+from veil.cluster.chain.records import Right, role_address, role_id
 from veil.errors import AlreadyExists, Forbidden, InvalidInput, LimitExceeded, MeshUnavailable, NotFound, VeilError
-from veil.identity import Identity, peer_id_text
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import KINDS, object_id
+from veil.model.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen
 from veil.node.peers.logs import NEXT, READER_IDLE_S, READERS_MAX, MeshLogs
-from veil.store.rows import NodeRow
-from veil.types import Address, Generation, LogOptions, Obj, PeerId, ReplicaKey
-from veil.wire.codec import decode, encode
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, object_id
-from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen
 
 pytestmark = pytest.mark.looptime
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from veil.base.types import Obj
 from veil.node.peers.ranks import EARLY_NAMES_MAX, early_names, ranks_of
-from veil.types import Obj
 
 
 @pytest.mark.parametrize(

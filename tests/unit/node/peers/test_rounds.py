@@ -3,13 +3,13 @@
 import pytest
 
 from tests.unit.node.world import HELLO, World
+from veil.base.identity import Identity
+from veil.base.types import Epoch, Generation, ObjectId, RoundId
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
+from veil.model.wire.codec import encode
+from veil.model.wire.placement.round_notes import NOTES_MAX, RoundsQuestion
 from veil.node.peers.rounds import ROUNDS, MeshRounds
-from veil.placement.coordinator.notes import ROUNDS_NOTED_MAX, RoundHistory, RoundSummary
-from veil.types import Epoch, Generation, ObjectId, RoundId
-from veil.wire.codec import encode
-from veil.wire.placement.round_notes import NOTES_MAX, RoundsQuestion
+from veil.secrecy.placement.coordinator.notes import ROUNDS_NOTED_MAX, RoundHistory, RoundSummary
 
 pytestmark = pytest.mark.looptime
 

@@ -11,18 +11,18 @@ from msgspec import structs
 from tests.doubles.clocks import LoopClock
 from tests.seeds import SEED
 from tests.unit.node.peers.names_scene import READY, SPACE, WEB, Scene
+from veil.base.settings.values import USUAL_POD_NETWORK
+from veil.base.types import PeerId
 from veil.errors import MeshUnavailable
+from veil.host.services.pod_addresses import block_at
+from veil.host.services.tickets import STEP_S
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 from veil.node.peers.names import LISTED_S, KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S
 from veil.node.peers.services import SERVICES, WHOLE_SERVICES
-from veil.services.pod_addresses import block_at
-from veil.services.tickets import STEP_S
-from veil.settings.values import USUAL_POD_NETWORK
-from veil.types import PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.policy import NEW_CLUSTER, write_policy
 
 pytestmark = pytest.mark.looptime
 

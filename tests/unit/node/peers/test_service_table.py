@@ -1,9 +1,9 @@
 """The carrier's services start from what the node remembers, and follow the answers of home nodes."""
 
+from veil.host.services.state import Replica, Service, ServiceBackend
+from veil.model.wire.peers.services import NamedService, ServicesAnswer
 from veil.node.peers.service_table import ServiceTable
 from veil.node.peers.services import _HomeAnswer
-from veil.services.state import Replica, Service, ServiceBackend
-from veil.wire.peers.services import NamedService, ServicesAnswer
 
 
 def test_a_remembered_service_stays_until_an_answer_lacks_it() -> None:

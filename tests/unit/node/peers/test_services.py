@@ -7,20 +7,20 @@ import pytest
 
 from tests.unit.node.peers.names_scene import GROUP, SPACE, WEB, Scene
 from tests.unit.node.world import HELLO, OPERATOR
+from veil.base.types import Address
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
-from veil.mesh.ports import PeerState
+from veil.host.services.policies import policies_of
+from veil.host.services.state import DIALS_OUT
+from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.objects import Envelope, object_id
+from veil.model.wire.peers.services import ServicesAnswer, ServicesQuestion, ServiceTicket
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.policy import DAY_S
+from veil.model.wire.signed import Signed
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import OPENED_S, TRIES_MAX, WHOLE_SERVICES
-from veil.services.policies import policies_of
-from veil.services.state import DIALS_OUT
-from veil.services.supervisor import CarrierSupervisor
-from veil.types import Address
-from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import Envelope, object_id
-from veil.wire.peers.services import ServicesAnswer, ServicesQuestion, ServiceTicket
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.policy import DAY_S
-from veil.wire.signed import Signed
 
 pytestmark = pytest.mark.looptime
 

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
+from veil.base.types import PeerId
 from veil.errors import AlreadyExists, LimitExceeded
 from veil.node.peers.shares import MemberSlots
-from veil.types import PeerId
 
 pytestmark = pytest.mark.unit
 

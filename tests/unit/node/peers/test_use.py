@@ -5,13 +5,13 @@ from collections.abc import Collection
 import pytest
 
 from tests.unit.node.world import HELLO, World
-from veil.agent.machine.disk_scans import DiskScans
-from veil.agent.machine.use import Used
-from veil.identity import Identity, peer_id_text
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, SystemClock
+from veil.host.agent.machine.disk_scans import DiskScans
+from veil.host.agent.machine.use import Used
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.use import InstancesUse, UseAnswer, UseQuestion
 from veil.node.peers.use import EARLIER_USE, USE, MeshUse
-from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, SystemClock
-from veil.wire.codec import decode, encode
-from veil.wire.peers.use import InstancesUse, UseAnswer, UseQuestion
 
 pytestmark = pytest.mark.looptime
 

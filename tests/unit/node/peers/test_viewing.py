@@ -10,24 +10,24 @@ from tests.doubles.clocks import LoopClock
 from tests.unit.node.instances.bindings import FIRST
 from tests.unit.node.instances.reported import bound, no
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR, World
-from veil.chain.records import Right
+from veil.base.identity import Identity
+from veil.base.types import Address, Generation, Obj, ObjectId, PeerId
+from veil.cluster.chain.records import Right
+from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
-from veil.identity import Identity
-from veil.manifest.withheld import WITHHELD
-from veil.mesh.ports import PeerState
+from veil.model.manifest.withheld import WITHHELD
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import KINDS, Envelope, object_id
+from veil.model.wire.peers.views import ViewAnswer, ViewedWorkload, ViewQuestion
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.homes.keys import FOLDER, HomeKeys
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.viewing import VIEW, Viewing
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.placement.settings import LAN
-from veil.store.rows import NodeRow
-from veil.types import Address, Generation, Obj, ObjectId, PeerId
-from veil.wire.codec import decode, encode
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Envelope, object_id
-from veil.wire.peers.views import ViewAnswer, ViewedWorkload, ViewQuestion
-from veil.wire.placement.rounds import InstanceStatus
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
+from veil.secrecy.placement.settings import LAN
 
 pytestmark = pytest.mark.looptime
 

@@ -6,10 +6,10 @@ import pytest
 
 from tests.unit.node.peers.words_scene import IN_FULL, KEY, PLAIN, TROUBLE, Scene, troubled
 from tests.unit.node.world import HELLO
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.words import WordsAnswer, WordsQuestion
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.peers.words import ASKED_AGAIN_S, WORDS
-from veil.wire.codec import decode, encode
-from veil.wire.peers.words import WordsAnswer, WordsQuestion
-from veil.wire.placement.rounds import InstanceStatus
 
 pytestmark = pytest.mark.looptime
 

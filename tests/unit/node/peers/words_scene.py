@@ -2,13 +2,13 @@
 
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import HELLO, World
-from veil.identity import Identity
+from veil.base.identity import Identity
+from veil.base.types import Generation, PeerId, ReplicaKey
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.words import MeshFailureDetails
-from veil.objects.contents import Contents
-from veil.objects.reader import ChainReader
-from veil.types import Generation, PeerId, ReplicaKey
-from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.reader import ChainReader
 
 KEY = ReplicaKey(HELLO, Generation(1), 0)
 PLAIN = "an image cannot be fetched"

@@ -10,38 +10,38 @@ from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import ShownHolders
-from tests.unit.objects.world import Node, World, cluster
-from veil.agent.plan.keys import DesiredInstance
-from veil.agent.status import WAITING_FOR_CLAIM
-from veil.agent.volumes.directories import volumes_of
+from tests.unit.secrecy.objects.world import Node, World, cluster
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
 from veil.api.verbs import Verbs
-from veil.channel.remarks import remarks_heard
+from veil.base.identity import peer_id_text
+from veil.base.types import Generation, Obj, SystemRandom, public_name
 from veil.client.requests import APPLY, MERGE
-from veil.identity import peer_id_text
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.references import gather_contents
+from veil.cluster.channel.remarks import remarks_heard
+from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.status import WAITING_FOR_CLAIM
+from veil.host.agent.volumes.directories import volumes_of
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.references import gather_contents
+from veil.model.rollout.instance import desired_of, new_instance
+from veil.model.store.journal import Binding
+from veil.model.store.names import object_of
+from veil.model.wire import compatibility
+from veil.model.wire.claims import home_name, opened_size
+from veil.model.wire.codec import encode
+from veil.model.wire.compatibility import Release
+from veil.model.wire.objects import Body, Resources, namespace_id
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
+from veil.model.wire.presence import Presence
+from veil.model.wire.steering import place_of
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
 from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
-from veil.objects.claims.writer import ClaimWriter
-from veil.objects.contents import Contents
-from veil.objects.names.hiding import aliases_for_hosts
-from veil.objects.reader import ChainReader
-from veil.rollout.instance import desired_of, new_instance
-from veil.store.journal import Binding
-from veil.store.names import object_of
-from veil.types import Generation, Obj, SystemRandom, public_name
-from veil.wire import compatibility
-from veil.wire.claims import home_name, opened_size
-from veil.wire.codec import encode
-from veil.wire.compatibility import Release
-from veil.wire.objects import Body, Resources, namespace_id
-from veil.wire.policy import NEW_CLUSTER, write_policy
-from veil.wire.presence import Presence
-from veil.wire.steering import place_of
+from veil.secrecy.objects.claims.writer import ClaimWriter
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.objects.names.hiding import aliases_for_hosts
+from veil.secrecy.objects.reader import ChainReader
 
 YOU = Caller(name="you")
 _PATHS = {"StatefulSet": "/apis/apps/v1", "Deployment": "/apis/apps/v1", KIND: "/api/v1"}

@@ -6,14 +6,14 @@ from contextlib import suppress
 import pytest
 
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
+from veil.base.types import Obj
 from veil.errors import Conflict
-from veil.manifest.claims import STARTS_EMPTY, own_address
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.steering import goes_by_claims
-from veil.types import Obj
-from veil.wire import compatibility
-from veil.wire.compatibility import ANY_VERSION
-from veil.wire.steering import APART
+from veil.model.manifest.claims import STARTS_EMPTY, own_address
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.steering import goes_by_claims
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import ANY_VERSION
+from veil.model.wire.steering import APART
 
 pytestmark = pytest.mark.looptime
 

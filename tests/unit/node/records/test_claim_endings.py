@@ -6,23 +6,23 @@ import pytest
 
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment, statefulset, target
-from tests.unit.objects.world import namespace, valid
-from veil.agent.status import WAITING_FOR_CLAIM
+from tests.unit.secrecy.objects.world import namespace, valid
 from veil.api.changes import is_unchecked
 from veil.api.targets import Options, parse_target
-from veil.channel.remarks import remarks_heard
+from veil.base.types import Address, Obj
 from veil.client.requests import APPLY
+from veil.cluster.channel.remarks import remarks_heard
 from veil.errors import Conflict, Forbidden, ManifestInvalid, NotFound, VeilError
-from veil.manifest.claims import STARTS_EMPTY
-from veil.manifest.kubernetes.volume_claims import KIND
+from veil.host.agent.status import WAITING_FOR_CLAIM
+from veil.model.manifest.claims import STARTS_EMPTY
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.store.deleted_claims import HELD_S, held_claim
+from veil.model.wire import compatibility
+from veil.model.wire.compatibility import Release
+from veil.model.wire.objects import KINDS, object_id
+from veil.model.wire.steering import place_of
 from veil.node.instances.claims import kept_data
-from veil.objects.canonical import Admitted
-from veil.store.deleted_claims import HELD_S, held_claim
-from veil.types import Address, Obj
-from veil.wire import compatibility
-from veil.wire.compatibility import Release
-from veil.wire.objects import KINDS, object_id
-from veil.wire.steering import place_of
+from veil.secrecy.objects.canonical import Admitted
 
 pytestmark = pytest.mark.looptime
 

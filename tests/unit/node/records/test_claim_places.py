@@ -7,14 +7,14 @@ from contextlib import nullcontext
 import pytest
 
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
+from veil.base.types import Obj
 from veil.errors import Conflict
-from veil.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.wire.placement.rounds import InstanceStatus
+from veil.model.wire.steering import APART
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
-from veil.objects.canonical import Admitted
-from veil.types import Obj
-from veil.wire.placement.rounds import InstanceStatus
-from veil.wire.steering import APART
+from veil.secrecy.objects.canonical import Admitted
 
 pytestmark = pytest.mark.looptime
 

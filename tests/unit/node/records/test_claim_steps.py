@@ -10,9 +10,9 @@ from tests.e2e.data.steps.play import Sight, play, sight_of
 from tests.e2e.data.steps.walks import walks
 from tests.seeds import SEED
 from tests.unit.node.records.home import Home, a_home, deployment
-from veil.manifest.claims import STARTS_EMPTY
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.store.journal import Binding
+from veil.model.manifest.claims import STARTS_EMPTY
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.store.journal import Binding
 
 pytestmark = pytest.mark.looptime
 

@@ -8,10 +8,10 @@ import pytest
 from msgspec import structs
 
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
-from veil.manifest.kubernetes.volume_claims import KIND
-from veil.objects.canonical import Admitted
-from veil.wire.codec import decode, encode
-from veil.wire.objects import KINDS, Body, Envelope, object_id
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.objects import KINDS, Body, Envelope, object_id
+from veil.secrecy.objects.canonical import Admitted
 
 pytestmark = pytest.mark.looptime
 

@@ -7,21 +7,21 @@ import pytest
 
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment
-from tests.unit.objects.world import namespace, valid
-from tests.unit.placement.simulator.doubles import MemoryJournal
+from tests.unit.secrecy.objects.world import namespace, valid
+from tests.unit.secrecy.placement.simulator.doubles import MemoryJournal
 from veil.api.targets import Options, parse_target
+from veil.base.types import Address, Digest, Generation, LogOptions
 from veil.errors import NotFound, Untrusted
-from veil.manifest.kubernetes.volume_claims import KIND
+from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.store.journal import Binding
+from veil.model.store.rows import ObjectRow
+from veil.model.wire import compatibility
+from veil.model.wire.objects import KINDS, object_id, read_envelope
 from veil.node.duties import Duties
 from veil.node.instances.claims import kept_data
 from veil.node.instances.present_replicas import PresentReplicas
-from veil.objects.contents import Contents
-from veil.placement.winner.name_reuse import EnteredLives
-from veil.store.journal import Binding
-from veil.store.rows import ObjectRow
-from veil.types import Address, Digest, Generation, LogOptions
-from veil.wire import compatibility
-from veil.wire.objects import KINDS, object_id, read_envelope
+from veil.secrecy.objects.contents import Contents
+from veil.secrecy.placement.winner.name_reuse import EnteredLives
 
 pytestmark = pytest.mark.looptime
 

@@ -3,17 +3,17 @@
 import pytest
 
 from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment
-from tests.unit.objects.world import namespace
+from tests.unit.secrecy.objects.world import namespace
 from veil.api.targets import Options, parse_target
+from veil.base.types import Obj
 from veil.client.requests import MERGE
 from veil.errors import ManifestInvalid
-from veil.store.organisations import organisations_for
-from veil.types import Obj
-from veil.wire import compatibility
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, ORGANISATIONS_MAX, object_id, read_envelope
-from veil.wire.signed import sign
+from veil.model.store.organisations import organisations_for
+from veil.model.wire import compatibility
+from veil.model.wire.codec import encode
+from veil.model.wire.nodes import NodeInfo
+from veil.model.wire.objects import KINDS, ORGANISATIONS_MAX, object_id, read_envelope
+from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.looptime
 

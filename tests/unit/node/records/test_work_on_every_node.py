@@ -7,20 +7,20 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.unit.model.rollout.objects import NOW, condition
 from tests.unit.node.records.home import Home, a_home
-from tests.unit.rollout.objects import NOW, condition
-from veil.chain.ports import NodeStatus
+from veil.base.types import Obj
+from veil.cluster.chain.ports import NodeStatus
 from veil.errors import ManifestInvalid
-from veil.manifest.ending import ended
-from veil.manifest.kubernetes.jobs import EVERY_NODE
-from veil.manifest.validation.validate import validate_object
+from veil.model.manifest.ending import ended
+from veil.model.manifest.kubernetes.jobs import EVERY_NODE
+from veil.model.manifest.validation.validate import validate_object
+from veil.model.rollout.instance import desired_of
+from veil.model.rollout.status import workload_status
+from veil.model.wire import compatibility
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
 from veil.node.view import NodeView
-from veil.rollout.instance import desired_of
-from veil.rollout.status import workload_status
-from veil.types import Obj
-from veil.wire import compatibility
 
 pytestmark = pytest.mark.looptime
 

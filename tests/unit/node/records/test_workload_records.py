@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 
 from tests.unit.node.world import World
-from veil.identity import Identity, peer_id_text
+from veil.base.identity import Identity, peer_id_text
+from veil.base.types import Obj
 from veil.node.records.daemonset_replicas import ReplicaCounts
-from veil.types import Obj
 
 pytestmark = pytest.mark.looptime
 

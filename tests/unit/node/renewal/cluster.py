@@ -9,17 +9,19 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.ceremony.joint.toy import CIRCUIT, ToyMathematics, Twist
-from tests.unit.ceremony.joint.world import CommandKilled, SeatedDealer
 from tests.unit.node.epochs.published import MATERIAL, others, published
 from tests.unit.node.world import World
-from veil.ceremony.committee import Committee, read_report
-from veil.ceremony.joint.lifecycle import DealerTask, own_files, prepare, run_attempt
-from veil.ceremony.joint.mathematics import KeysOnTrial
-from veil.ceremony.keyplan import ENCODING
-from veil.ceremony.unattended.lines import DealerOrder, DealerOutcome, outcome_of
+from tests.unit.secrecy.ceremony.joint.toy import CIRCUIT, ToyMathematics, Twist
+from tests.unit.secrecy.ceremony.joint.world import CommandKilled, SeatedDealer
+from veil.base.identity import Identity
+from veil.base.types import Address, Epoch, PeerId, Secret, SystemRandom
 from veil.errors import VeilError
-from veil.identity import Identity
+from veil.model.store.rows import EpochRow, NodeRow
+from veil.model.wire.codec import decode, digest, encode, sha256
+from veil.model.wire.nodes import KeyEpoch, NodeInfo
+from veil.model.wire.peers.joint_ceremony import CeremonyTerms
+from veil.model.wire.peers.key_renewal import RenewalPlan, RenewalStatus
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.epochs.gate import EpochGate
 from veil.node.peers.member import LocalMember
@@ -27,13 +29,11 @@ from veil.node.renewal.plan import PlanFacts
 from veil.node.renewal.ports import OwnKeys
 from veil.node.renewal.renewer import SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
-from veil.store.rows import EpochRow, NodeRow
-from veil.types import Address, Epoch, PeerId, Secret, SystemRandom
-from veil.wire.codec import decode, digest, encode, sha256
-from veil.wire.nodes import KeyEpoch, NodeInfo
-from veil.wire.peers.joint_ceremony import CeremonyTerms
-from veil.wire.peers.key_renewal import RenewalPlan, RenewalStatus
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.secrecy.ceremony.committee import Committee, read_report
+from veil.secrecy.ceremony.joint.lifecycle import DealerTask, own_files, prepare, run_attempt
+from veil.secrecy.ceremony.joint.mathematics import KeysOnTrial
+from veil.secrecy.ceremony.keyplan import ENCODING
+from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome, outcome_of
 
 BLANK, _ = published(*others())
 _SORTED = sorted((Identity(Secret(bytes([n]) * 32)) for n in range(8)), key=lambda one: one.peer_id)

@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.unit.node.renewal.cluster import RenewingCluster, RenewingNode, peers, row_of
+from veil.base.types import Address, PeerId
+from veil.model.store.rows import OrganisationRow
+from veil.model.wire.codec import digest
+from veil.model.wire.nodes import KeyEpoch
 from veil.node.renewal.plan import seats_in
-from veil.store.rows import OrganisationRow
-from veil.types import Address, PeerId
-from veil.wire.codec import digest
-from veil.wire.nodes import KeyEpoch
 
 
 class FoundedCluster(RenewingCluster):

@@ -5,14 +5,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.ceremony.joint.toy import wrong_in
 from tests.unit.node.renewal.cluster import RenewingCluster, peers
-from veil.ceremony.committee import sign_report
-from veil.ceremony.sealing_keys import SealingKeys
+from tests.unit.secrecy.ceremony.joint.toy import wrong_in
+from veil.base.types import Epoch
+from veil.model.wire.codec import encode
+from veil.model.wire.policy import NEW_CLUSTER, write_policy
 from veil.node.renewal.ledger import REST_S, UNUSUAL_MAX
-from veil.types import Epoch
-from veil.wire.codec import encode
-from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.secrecy.ceremony.committee import sign_report
+from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long]
 

@@ -3,15 +3,15 @@
 import pytest
 from msgspec.structs import asdict, replace
 
-from tests.unit.ceremony.joint.toy import wrong_in
 from tests.unit.node.renewal.cluster import BLANK, peers
 from tests.unit.node.renewal.founded import FoundedCluster
+from tests.unit.secrecy.ceremony.joint.toy import wrong_in
+from veil.base.types import Epoch
+from veil.model.wire.codec import digest, encode
+from veil.model.wire.dealers import TwinKeyEpoch
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.peers.consents import OperatorConsent
 from veil.node.renewal.renewer import IDLE_S, PATIENCE_S, SYNC_S
-from veil.types import Epoch
-from veil.wire.codec import digest, encode
-from veil.wire.dealers import TwinKeyEpoch
-from veil.wire.nodes import KeyEpoch
-from veil.wire.peers.consents import OperatorConsent
 
 pytestmark = pytest.mark.looptime
 

@@ -9,13 +9,13 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from tests.unit.node.renewal.cluster import IDENTITIES, facts_of, peers, row_of
-from veil.ceremony.joint.limits import RUNS_DEFAULT
-from veil.ceremony.keyplan import read_plan
-from veil.ceremony.unattended.lines import key_plan
-from veil.manifest.bundled import look_up_plan
+from veil.model.manifest.bundled import look_up_plan
+from veil.model.wire.dealers import TWIN_RUNS, TWINS_TO_DECRYPT, JointKeyEpoch, TwinKeyEpoch
+from veil.model.wire.nodes import CircuitInfo
 from veil.node.renewal.plan import CommitteeSeats, NoPlan, PlanFacts, next_plan
-from veil.wire.dealers import TWIN_RUNS, TWINS_TO_DECRYPT, JointKeyEpoch, TwinKeyEpoch
-from veil.wire.nodes import CircuitInfo
+from veil.secrecy.ceremony.joint.limits import RUNS_DEFAULT
+from veil.secrecy.ceremony.keyplan import read_plan
+from veil.secrecy.ceremony.unattended.lines import key_plan
 
 
 def test_no_coalition_gains_the_key_by_shares_or_by_seeds() -> None:

@@ -5,18 +5,18 @@ from msgspec.structs import replace
 
 from tests.unit.node.renewal.cluster import RenewingCluster, peers
 from tests.unit.node.world import HELLO
-from veil.ceremony.epoch_files import load_epoch
+from veil.base.types import Epoch, ObjectId
+from veil.model.wire.codec import encode
+from veil.model.wire.dealers import TwinKeyEpoch, dealers_of
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.objects import DemandEnvelope, Envelope, demand_id, object_id
+from veil.model.wire.peers.consents import OperatorConsent
+from veil.model.wire.presence import Presence
 from veil.node.renewal.dealer import PAUSE_MAX_S, STARTS_MAX
 from veil.node.renewal.handover import DEMANDS_PATIENCE_S, SETTLE_S, WRITE_AGAIN_S
 from veil.node.renewal.ledger import REST_S, UNUSUAL_MAX
 from veil.node.renewal.renewer import PATIENCE_S
-from veil.types import Epoch, ObjectId
-from veil.wire.codec import encode
-from veil.wire.dealers import TwinKeyEpoch, dealers_of
-from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import DemandEnvelope, Envelope, demand_id, object_id
-from veil.wire.peers.consents import OperatorConsent
-from veil.wire.presence import Presence
+from veil.secrecy.ceremony.epoch_files import load_epoch
 
 pytestmark = pytest.mark.looptime
 

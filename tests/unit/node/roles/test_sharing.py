@@ -11,18 +11,18 @@ from tests.doubles.clocks import HandClock
 from tests.doubles.mesh.network import FakeMesh
 from tests.doubles.roles import a_binding
 from tests.unit.node.world import OPERATOR, World
-from veil.access import role_scopes
-from veil.access.role_book import RoleBook
-from veil.access.role_scopes import ROLES_MAX_BYTES, merge_records, write_record
-from veil.access.roles import RoleKey
+from veil.base.types import Address
 from veil.errors import LimitExceeded, WireInvalid
+from veil.model.store.objects import RV_BLOCK, ObjectStore
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import Envelope, object_id
+from veil.model.wire.peers.roles import RoleScope
 from veil.node.roles.organisation import OwnOrganisation
 from veil.node.roles.sharing import CATCH_UP_MAX_S, REFRESH_S, ROLES, RoleSharing
-from veil.store.objects import RV_BLOCK, ObjectStore
-from veil.types import Address
-from veil.wire.codec import encode
-from veil.wire.objects import Envelope, object_id
-from veil.wire.peers.roles import RoleScope
+from veil.secrecy.access import role_scopes
+from veil.secrecy.access.role_book import RoleBook
+from veil.secrecy.access.role_scopes import ROLES_MAX_BYTES, merge_records, write_record
+from veil.secrecy.access.roles import RoleKey
 
 pytestmark = pytest.mark.looptime
 

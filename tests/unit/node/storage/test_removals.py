@@ -11,13 +11,13 @@ import pytest
 import veil
 from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
 from tests.doubles.clocks import LoopClock
-from tests.unit.access.whole_node import whole_node
+from tests.unit.secrecy.access.whole_node import whole_node
 from veil.errors import ChainUnavailable
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import Envelope
 from veil.node.chain_follower import ChainFollower
 from veil.node.channel import ChannelSwitch
 from veil.node.duties import INCOMPLETE_S, PRUNE_S, Duties
-from veil.store.projection import Projection
-from veil.wire.objects import Envelope
 
 REMOVES = re.compile(
     r"\.unlink\(|remove_tree|rmtree|\.drop\(|(?<!store)\._?delete(_object)?\(|delete_pool\(|\._\w+\.(remove|forget)\("
@@ -25,11 +25,11 @@ REMOVES = re.compile(
 READS_VIEW = re.compile(r"[pP]rojection|ObjectStore|KeptData|\.view\b")
 
 BY_ABSENCE = {
-    "agent/volumes/data_directories.py": "data of deleted claims",
-    "pods/instances/claims.py": "data of deleted claims",
-    "objects/names/keys.py": "unused name keys",
-    "node/backups/leftovers.py": "leftovers of backups",
-    "objects/sweep.py": "unnamed contents",
+    "host/agent/volumes/data_directories.py": "data of deleted claims",
+    "features/kubernetes_member/instances/claims.py": "data of deleted claims",
+    "secrecy/objects/names/keys.py": "unused name keys",
+    "features/backups/node/leftovers.py": "leftovers of backups",
+    "secrecy/objects/sweep.py": "unnamed contents",
     "node/homes/keeper.py": "kept names",
     "node/homes/keys.py": "unused home keys",
     "node/updates/keeper.py": "kept keys",
@@ -37,18 +37,21 @@ BY_ABSENCE = {
 """The modules that remove what the view lacks, each with its loop."""
 
 OTHERS = {
-    "it carries out a caller's deletion": "channel/standby.py channel/writing.py node/channel.py objects/writer.py "
-    "objects/claims/writer.py",
-    "it needs the record of a deletion or retirement": "channel/settling.py node/epochs/retired.py node/epochs/spent_keys.py",
+    "it carries out a caller's deletion": "cluster/channel/standby.py cluster/channel/writing.py node/channel.py "
+    "secrecy/objects/writer.py secrecy/objects/claims/writer.py",
+    "it needs the record of a deletion or retirement": "cluster/channel/settling.py node/epochs/retired.py "
+    "node/epochs/spent_keys.py",
     "it asks for a complete view before such a deletion": "node/records/endings.py node/owners/collector.py "
     "node/records/claim_endings.py",
-    "it needs the ledgers, and the replica's append": "placement/committee/single_runs.py",
-    "only the chain has namespaces and epochs, and the node has read it": "access/role_book.py node/renewal/seat.py",
-    "it follows the node's bindings": "node/instances/updated_objects.py placement/winner/holdings.py pods/instances/agent.py",
-    "a home node makes it again": "objects/demands.py node/place_pools/capability.py",
-    "it writes the view": "chain/events/projector.py store/projection.py store/writer.py channel/ledgers.py channel/reviewing.py",
-    "it forgets only in memory": "node/tasks/records.py objects/replication.py placement/committee/member.py "
-    "placement/coordinator/coordinator.py node/instances/former_holders.py",
+    "it needs the ledgers, and the replica's append": "secrecy/placement/committee/single_runs.py",
+    "only the chain has namespaces and epochs, and the node has read it": "secrecy/access/role_book.py node/renewal/seat.py",
+    "it follows the node's bindings": "node/instances/updated_objects.py secrecy/placement/winner/holdings.py "
+    "features/kubernetes_member/instances/agent.py",
+    "a home node makes it again": "secrecy/objects/demands.py features/place_pools/capability.py",
+    "it writes the view": "cluster/chain/events/projector.py model/store/projection.py model/store/writer.py "
+    "cluster/channel/ledgers.py cluster/channel/reviewing.py",
+    "it forgets only in memory": "features/task_pools/records.py secrecy/objects/replication.py "
+    "secrecy/placement/committee/member.py secrecy/placement/coordinator/coordinator.py node/instances/former_holders.py",
 }
 """Why the other modules that read the view and remove something need no such loop."""
 
@@ -58,7 +61,7 @@ def test_each_module_that_reads_the_view_and_removes_is_listed():
     removing = set()
     for path in root.rglob("*.py"):
         name = str(path.relative_to(root))
-        if not name.startswith(("cli/", "api/", "dev/")) and REMOVES.search(text := path.read_text()) and READS_VIEW.search(text):
+        if not name.startswith(("cli/", "api/")) and REMOVES.search(text := path.read_text()) and READS_VIEW.search(text):
             removing.add(name)
     assert removing == {*BY_ABSENCE, *" ".join(OTHERS.values()).split()}, "give its loop removes=True, or say why it needs none"
 

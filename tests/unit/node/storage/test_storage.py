@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 
 from bench.made_up import in_virtual_time, made_up_cluster
-from tests.unit.objects.sweeping import TEN_MINUTES_S, BlobFolder
-from veil.channel import journal as channel_journal
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.node_backup.contents import TABLE
-from veil.objects.sweep import UNCLAIMED_S
-from veil.store.journal.schema import MIGRATIONS
-from veil.store.schema import STORE_SCHEMA
-from veil.wire.codec import encode
-from veil.wire.objects import KINDS, Body, Envelope
+from tests.unit.secrecy.objects.sweeping import TEN_MINUTES_S, BlobFolder
+from veil.cli.node_backup.contents import TABLE
+from veil.cluster.channel import journal as channel_journal
+from veil.model.manifest.schemas import ANCHORED_KINDS
+from veil.model.store.journal.schema import MIGRATIONS
+from veil.model.store.schema import STORE_SCHEMA
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import KINDS, Body, Envelope
+from veil.secrecy.objects.sweep import UNCLAIMED_S
 
 PAGE = (Path(__file__).parents[4] / "docs/internals/storage.md").read_text()
 TABLES = "SELECT name FROM sqlite_master WHERE type = 'table'"

@@ -3,13 +3,13 @@
 import pytest
 
 from tests.unit.node.records.home import a_home, deployment
-from tests.unit.objects.sweeping import Sweeps
-from tests.unit.objects.world import envelope_of, valid
+from tests.unit.secrecy.objects.sweeping import Sweeps
+from tests.unit.secrecy.objects.world import envelope_of, valid
 from veil.api.kubernetes.revisions import hash_labels
 from veil.client.rollouts import REPLICASETS, revisions_in, rolled_back
-from veil.manifest.kubernetes.deployments import replica_set
-from veil.objects.sweep import UNCLAIMED_S
-from veil.wire.policy import NEW_CLUSTER
+from veil.model.manifest.kubernetes.deployments import replica_set
+from veil.model.wire.policy import NEW_CLUSTER
+from veil.secrecy.objects.sweep import UNCLAIMED_S
 
 
 @pytest.fixture

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
+from veil.base.types import Obj
 from veil.cli.diagnosis.explanations.causes import WAIT
-from veil.manifest.values.conditions import conditions_of
-from veil.types import Obj
+from veil.model.manifest.values.conditions import conditions_of
 
 CLUSTERS: dict[str, tuple[str, str]] = {
     "RightMissing": (

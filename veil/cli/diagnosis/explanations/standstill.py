@@ -1,6 +1,6 @@
 """Explains the reasons of a node's condition BlocksCome."""
 
-from veil.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
+from veil.model.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
 
 _RESTART = "Have the silent organisation start its machine. `veil doctor` says what else helps."
 

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
-from veil.cli.groups import CommandGroup
+from veil.base.output.printable import printable
 from veil.cli.objects.claims.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
-from veil.cli.output import columns, dump, print_warning
-from veil.output.printable import printable
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.groups import CommandGroup
+from veil.client.command_line.output import columns, dump, print_warning
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
@@ -93,8 +93,8 @@ def _warnings(report: "Obj") -> Iterator[str]:
 @click.pass_obj
 def now(connection: NodeConnection, claim: str, output: str, timeout: str, namespace: str) -> None:
     """Run a claim's hook, back up the claim, and wait until the backup is in the repository."""
-    from veil.cli.hints import in_namespace
     from veil.client import backups
+    from veil.client.command_line.hints import in_namespace
     from veil.errors import Refused
 
     where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the backup")

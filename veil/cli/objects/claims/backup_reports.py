@@ -7,10 +7,10 @@ from contextlib import contextmanager
 
 import click
 
-from veil.cli.connection import parse_duration
-from veil.cli.output import progress
+from veil.base.output.printable import printable
+from veil.client.command_line.connection import parse_duration
+from veil.client.command_line.output import progress
 from veil.errors import ConfigInvalid, DeadlineExceeded
-from veil.output.printable import printable
 
 POLL_S = 0.3
 

@@ -2,10 +2,10 @@
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
 from veil.cli.objects.claims.backup_reports import claim_named, output_option
-from veil.cli.output import dump
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump
 
 
 @click.command(epilog=examples({"start without the data of the claim that was deleted": "veil discard pvc/files"}))
@@ -21,7 +21,7 @@ def discard(connection: NodeConnection, claim: str, output: str, namespace: str)
     """
     from veil.client.kinds import CLAIMS
     from veil.errors import Conflict
-    from veil.manifest.claims import STARTS_EMPTY, is_terminating, starts_empty
+    from veil.model.manifest.claims import STARTS_EMPTY, is_terminating, starts_empty
 
     where, name = connection.namespace(namespace), claim_named(claim)
     with connection.client() as client:

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
+from veil.base.output.printable import printable
 from veil.cli.objects.claims.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
-from veil.cli.output import dump, print_warning
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, print_warning
 from veil.errors import ConfigInvalid, Conflict, Refused, RestoreNeedsConfirmation
-from veil.output.printable import printable
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -2,10 +2,10 @@
 
 import click
 
-from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.examples import examples
 from veil.cli.objects.claims.backup_reports import claim_named, output_option
-from veil.cli.output import dump, progress
+from veil.client.command_line.connection import NodeConnection, namespace_option
+from veil.client.command_line.examples import examples
+from veil.client.command_line.output import dump, progress
 
 
 @click.command(epilog=examples({"get a claim back that was deleted by mistake": "veil undelete pvc/files"}))

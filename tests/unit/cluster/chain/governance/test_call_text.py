@@ -1,0 +1,54 @@
+"""Calls in words, and calls as people write them."""
+
+import random
+
+import pytest
+
+from tests.seeds import SEED
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.governance.call_text import described, effect, written_call
+from veil.cluster.chain.records import role_id
+
+WHO = "0x" + "22" * 20
+
+
+def test_a_call_is_written_as_it_is_described() -> None:
+    assert written_call(f"grantRole(REQUESTER, {WHO})") == calldata("grantRole", role_id("REQUESTER"), WHO)
+    assert written_call("setRestricted(true)") == calldata("setRestricted", True)
+    assert written_call(" unpause() ") == calldata("unpause") == written_call("0x" + calldata("unpause").hex())
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("unpause", "write a call as"),
+        ("", "write a call as"),
+        ("0x0", "write a call as"),
+        ("unpause(1)", "no function unpause of 1 values"),
+        ("fly()", "no function fly"),
+        ("setRestricted(yes)", "'yes' is not a valid bool"),
+        ("setDownSigners(-1)", "'-1' is not a valid uint8"),
+        (f"grantRole({WHO}, {WHO})", "is not a valid bytes32"),
+    ],
+)
+def test_what_is_no_call_is_refused(text: str, said: str) -> None:
+    with pytest.raises(ValueError, match=said):
+        written_call(text)
+
+
+def test_bytes_that_are_no_call_are_told_all_the_same() -> None:
+    """What a timelock is to do is written by strangers: nothing that they schedule hides the rest."""
+    print(f"SEED={SEED}")
+    bits = random.Random(SEED)
+    calls = [
+        calldata("grantRole", bytes(32), WHO),
+        calldata("upgradeToAndCall", WHO, b"x" * 40),
+        calldata("setNodeStatus", bytes(32), 2),
+    ]
+    for _ in range(2000):
+        data = bytearray(bits.choice(calls))
+        for _ in range(bits.randrange(4)):
+            data[bits.randrange(4, len(data))] = bits.randrange(256)
+        cut = bytes(data[: bits.randrange(len(data) + 1)])
+        assert effect(cut)
+        assert described(cut)

@@ -1,0 +1,137 @@
+"""What a node renews goes out in one message for each receiver; who does not take such messages is sent one for each."""
+
+import asyncio
+
+import pytest
+
+from tests.unit.secrecy.placement.simulator.cluster import Cluster
+from veil.errors import MeshUnavailable
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.status import STATUS, StatusAck, StatusAcks
+from veil.model.wire.placement.renewals import RENEWALS_MAX
+from veil.model.wire.placement.rounds import InstanceStatus, RenewReply
+from veil.secrecy.placement.settings import for_small_member
+from veil.secrecy.placement.status.batches import ACKS_MIN_BYTES
+from veil.secrecy.placement.status.signed_renewals import ONE_BY_ONE_S, PADDED, RENEW, UNPADDED
+
+pytestmark = pytest.mark.looptime
+REST_S = 10
+
+
+async def count(cluster, during_s=REST_S):
+    """Messages by protocol that others got in that time."""
+    found = {STATUS: 0, PADDED: 0, UNPADDED: 0, RENEW: 0}
+    handlers = []
+    for member in cluster.members:
+        for protocol in found:
+            serve = member.mesh._handlers.get(protocol)
+
+            async def counted(peer, payload, serve=serve, protocol=protocol):
+                found[protocol] += 1
+                return await serve(peer, payload)
+
+            if serve is not None:
+                handlers.append((member.mesh, protocol, serve))
+                member.mesh.serve(protocol, counted)
+    await asyncio.sleep(during_s)
+    for mesh, protocol, serve in handlers:
+        mesh.serve(protocol, serve)
+    return found
+
+
+async def at_rest(cluster, replicas=8):
+    await cluster.all_bound(await cluster.apply("web", replicas))
+    await asyncio.sleep(2)
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("form", [STATUS, PADDED])
+async def test_many_renewals_are_one_message(tmp_path, form):
+    async with Cluster(tmp_path, is_updated=form == STATUS) as cluster:
+        await at_rest(cluster)
+        holders = sum(bool(member.held()) for member in cluster.members)
+        found = await count(cluster)
+        renew_s, others = cluster.settings.renew_s, len(cluster.members) - 1
+        assert found[RENEW] == found[UNPADDED] == 0
+        assert 0 < found[form] <= holders * others * (REST_S / renew_s + 1)
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("form", [STATUS, PADDED])
+async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path, form):
+    sizes = []
+    async with Cluster(tmp_path, is_updated=form == STATUS) as cluster:
+        await cluster.all_bound(await cluster.apply("one", 1))
+        for member in cluster.members:
+            serve = member.mesh._handlers[form]
+
+            async def seen(peer, payload, serve=serve):
+                answer = await serve(peer, payload)
+                sizes.append((len(payload), len(answer)))
+                return answer
+
+            member.mesh.serve(form, seen)
+        await asyncio.sleep(REST_S)
+        with_one = set(sizes)
+        await cluster.all_bound(await cluster.apply("more", 2))
+        await asyncio.sleep(REST_S)
+    assert set(sizes) == with_one == {(4096, ACKS_MIN_BYTES if form == STATUS else 4096)}
+
+
+def test_the_usual_answers_to_the_largest_batch_have_the_size_of_one():
+    acks = [StatusAck(is_kept=True, reply=RenewReply(keep=True, informed=place % 3 == 0)) for place in range(RENEWALS_MAX)]
+    assert len(answer := encode(StatusAcks.of(acks))) < ACKS_MIN_BYTES
+    assert decode(answer, StatusAcks).acks == acks
+
+
+async def test_a_small_member_at_rest_renews_half_as_often_and_keeps_its_replica(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        await at_rest(cluster, replicas=1)
+        (holder,) = (member for member in cluster.members if member.held())
+        holder.service.status_changed(*holder.held(), InstanceStatus(phase="Running", ready=True))
+        held, usual = holder.held(), await count(cluster)
+        holder.service.local.settings = for_small_member(cluster.settings)
+        assert (await count(cluster))[STATUS] == pytest.approx(usual[STATUS] / 2, abs=3)
+        await asyncio.sleep(2 * cluster.settings.lease_s)
+        assert [member.held() for member in cluster.members if member.held()] == [held]
+
+
+async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp_path):
+    async with Cluster(tmp_path, is_updated=False) as cluster:
+        for member in cluster.members:
+            member.mesh._handlers.pop(PADDED)
+        await at_rest(cluster)
+        found = await count(cluster)
+        assert found[UNPADDED] > 0
+        assert found[RENEW] == 0
+
+
+@pytest.mark.long(in_ci=True)
+async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
+    async with Cluster(tmp_path, is_updated=False) as cluster:
+        for member in cluster.members:
+            member.mesh._handlers.pop(PADDED)
+            member.mesh._handlers.pop(UNPADDED)
+        await at_rest(cluster)
+        found = await count(cluster, ONE_BY_ONE_S / 2)
+        assert found[RENEW] >= 8 * 2 * (ONE_BY_ONE_S / 2 / cluster.settings.renew_s - 2)
+        assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))
+
+
+@pytest.mark.long(in_ci=True)
+async def test_a_batch_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
+    async with Cluster(tmp_path, is_updated=False) as cluster:
+        await at_rest(cluster)
+        failed = []
+
+        async def congested(peer, protocol, payload, *, deadline_s):
+            failed.append(protocol)
+            raise MeshUnavailable("too many streams")
+
+        with monkeypatch.context() as patch:
+            for member in cluster.members:
+                patch.setattr(member.mesh, "request", congested)
+            await asyncio.sleep(2 * cluster.settings.renew_s)
+        found = await count(cluster)
+        assert PADDED in failed
+        assert found[UNPADDED] == found[RENEW] == 0 < found[PADDED]

@@ -1,7 +1,0 @@
-"""The agent, the node's hot loop, makes this machine's containers equal to the Instances that are bound to this node."""
-
-from veil.agent.agent import Agent, AgentSetup
-from veil.agent.machine.capacity import MeasuredCapacity
-from veil.agent.plan.keys import DesiredInstance
-
-__all__ = ["Agent", "AgentSetup", "DesiredInstance", "MeasuredCapacity"]

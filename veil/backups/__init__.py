@@ -1,1 +1,0 @@
-"""Makes, lists and restores the backups of a directory with restic. Begin with :mod:`veil.backups.engine`."""

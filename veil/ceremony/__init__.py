@@ -1,4 +1,0 @@
-"""Holds a key ceremony as ``veil key`` runs it: its plan and committee, the dealing, the epoch's files, its announcement.
-
-A running node uses only :mod:`veil.ceremony.publication`, to read the epoch that a ceremony made.
-"""

@@ -1,4 +1,0 @@
-"""Holds a key ceremony among several dealers, none of which ever has the key (docs/internals/joint-ceremony.md).
-
-:mod:`veil.ceremony.joint.holding` is what the command calls, and :mod:`veil.ceremony.joint.ports` is what it must provide.
-"""

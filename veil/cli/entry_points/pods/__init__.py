@@ -1,0 +1,1 @@
+"""Names the programs of a Kubernetes cluster that is a member."""

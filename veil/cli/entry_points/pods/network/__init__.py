@@ -1,0 +1,1 @@
+"""Names the program that tries a cluster's NetworkPolicies."""

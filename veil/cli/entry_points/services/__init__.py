@@ -1,0 +1,1 @@
+"""Names the programs that connect Instances."""

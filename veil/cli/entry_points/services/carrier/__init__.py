@@ -1,0 +1,1 @@
+"""Names the gateway of a Kubernetes cluster that is a member."""

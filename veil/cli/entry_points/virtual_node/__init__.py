@@ -1,0 +1,1 @@
+"""Names the programs of the virtual node."""

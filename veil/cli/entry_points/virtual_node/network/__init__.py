@@ -1,0 +1,1 @@
+"""Names the program of a Pod's stand-in."""

@@ -1,0 +1,63 @@
+"""Reads the logs of a contract in ranges of blocks as large as the endpoint grants.
+
+Nothing proves these logs. The registry's own are read ahead and checked (:mod:`veil.cluster.chain.events.ranges`).
+"""
+
+import math
+from collections.abc import AsyncIterator
+
+from veil.base.types import Address
+from veil.cluster.chain.endpoints import refusals
+from veil.cluster.chain.endpoints.endpoint import reach
+from veil.cluster.chain.endpoints.failover import Endpoints
+from veil.cluster.chain.endpoints.rpc import LogEntry, RpcRefused
+from veil.cluster.chain.events import logs
+from veil.cluster.chain.events.logs import RawLog
+from veil.cluster.chain.events.ranges import RANGE_MAX_BLOCKS
+
+
+class PlainLogs:
+    """Reads the logs of ``contract``, or only those whose first topics are ``topics``. It remembers the size that was granted.
+
+    Raises ChainUnavailable, and HeadMismatch for a malformed log.
+    """
+
+    def __init__(self, endpoints: Endpoints, contract: Address, *topics: bytes) -> None:
+        self._endpoints = endpoints
+        self._filter = {"address": contract} | ({"topics": ["0x" + topic.hex() for topic in topics]} if topics else {})
+        self._blocks = RANGE_MAX_BLOCKS
+
+    async def newest_block(self) -> int:
+        """Returns the number of the chain's newest block."""
+        return int(await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
+
+    async def between(self, first: int, last: int) -> list[RawLog]:
+        """Returns the logs of the blocks ``first`` to ``last``, oldest first."""
+        return [log async for log in self.backwards(first, last)][::-1]
+
+    async def backwards(self, first: int, last: int, *, requests_max: float = math.inf) -> AsyncIterator[RawLog]:
+        """Yields the logs of the blocks ``first`` to ``last``, newest first, and ends early after ``requests_max`` ranges.
+
+        A range is read only when the caller gets to it.
+        """
+        while first <= last and requests_max > 0:
+            requests_max -= 1
+            start = max(first, last - self._blocks + 1)
+            range_logs = await self._range(start, last)
+            if range_logs is not None:
+                for log in reversed(range_logs):
+                    yield log
+                last = start - 1
+
+    async def _range(self, first: int, last: int) -> list[RawLog] | None:
+        """Returns None if the range was too large; the next one is smaller."""
+        where = {**self._filter, "fromBlock": hex(first), "toBlock": hex(last)}
+        try:
+            entries = await reach(self._endpoints, lambda rpc: rpc.call(list[LogEntry], "eth_getLogs", where))
+        except RpcRefused as error:
+            if first == last or refusals.is_behind(error.said):
+                raise
+            asked = last - first + 1
+            self._blocks = refusals.blocks_granted(error.said, asked) or asked // 2
+            return None
+        return [logs.parse(entry) for entry in entries]

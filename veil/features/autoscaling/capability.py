@@ -1,0 +1,37 @@
+"""Adds autoscaling to the node."""
+
+from collections.abc import Mapping
+
+from veil.cluster.mesh.ports import Handler
+from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
+from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+
+
+class AutoscalingCapability(Capability):
+    """Scales workloads where this node acts, and shows the autoscalers' statuses on all home nodes."""
+
+    def __init__(self, node: CoreParts) -> None:
+        state, clock = node.state, node.base.clock
+        self._settings = node.base.settings
+        self._statuses = AutoscalerStatuses(
+            mesh=state.mesh,
+            access=state.view.access,
+            store=state.store,
+            events=state.reports.events,
+            acting=state.acting,
+            clock=clock,
+        )
+        self._autoscalers = Autoscalers(
+            state.store, state.view, clock, statuses=self._statuses, use=node.protocols.use, apply=node.upkeep.writer.apply
+        )
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("autoscalers", self._autoscalers.sync, SYNC_S[self._settings.preset], needs_chain=True),
+            Periodic("statuses of autoscalers", self._statuses.sync, STATUSES_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {AUTOSCALERS: self._statuses.serve}

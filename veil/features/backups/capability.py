@@ -1,0 +1,134 @@
+"""Adds backups and restores to the node."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from veil.api.sources import ApiSources
+from veil.base.types import Obj, ReplicaKey
+from veil.cluster.mesh.ports import Handler
+from veil.features.backups.node.jobs import JOBS_S, BackupJobs
+from veil.features.backups.node.ledger import BackupLedger
+from veil.features.backups.node.leftovers import LEFTOVERS_S, BackupLeftovers
+from veil.features.backups.node.local_claims import LocalClaims
+from veil.features.backups.node.orders import BackupOrders
+from veil.features.backups.node.renewal import RENEWAL_S, renew_rules
+from veil.features.backups.node.restores import Restores
+from veil.features.backups.node.supervision import BACKUPS_S, BackupContext, BackupSupervision
+from veil.features.backups.node.work import ClaimWork, access_of
+from veil.features.backups.restic.engine import BackupEngine
+from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.agent.volumes.directories import CLAIMS
+from veil.model.store.deleted_claims import deleted_claims
+from veil.model.store.names import object_of
+from veil.model.wire import compatibility
+from veil.model.wire.claims import ClaimAddress
+from veil.model.wire.objects import KINDS, namespace_id
+from veil.model.wire.peers.backups import BACKUP, OLD_BACKUP
+from veil.model.wire.policy import least_version_in
+from veil.model.wire.steering import place_of
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.machine_hosting import MachineHosting
+from veil.secrecy.objects.claims.uses import workloads_using
+from veil.secrecy.objects.writer import ChainWriter
+from veil.secrecy.placement.gate.holders import data_holder
+from veil.secrecy.placement.holder import DataHolder
+
+
+class BackupCapability(Capability):
+    """Backs up and restores claims: as a home node of their namespace, and as the node that has their data."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._jobs = _make_jobs(node.base, node.state, node.work)
+        self._supervision = _make_supervision(node.base, node.state, node.upkeep.writer, self._jobs)
+        self._leftovers = _make_leftovers(node.base, node.state, node.upkeep.writer)
+        self._renew = partial(renew_rules, node.state.store, node.base.clock, node.upkeep.writer.apply)
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("backups of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
+            Periodic("rules for backups", self._renew, RENEWAL_S, needs_chain=True),
+            Periodic("leftovers of backups", self._leftovers.sync, LEFTOVERS_S, removes=True),
+            Periodic("jobs on claims", self._jobs.sync, JOBS_S),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {BACKUP: self._jobs.serve, OLD_BACKUP: self._jobs.serve_old}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, backups=self._supervision)
+
+    async def close(self) -> None:
+        await self._supervision.close()
+        await self._jobs.close()
+
+
+def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> BackupJobs:
+    claims = LocalClaims(
+        base.settings.directory / CLAIMS,
+        state.projection,
+        work.hosting.agent.sessions,
+        here=place_of(base.identity.peer_id),
+        desired=work.hosting.agent.desired,
+        phase=partial(_phase, work),
+        ending=lambda: [binding.key for binding in work.placement.bindings() if binding.state == "superseded"],
+        guests=work.hosting.volumes.guest_claims if isinstance(work.hosting, MachineHosting) else None,
+    )
+    has_directories = not isinstance(base.runtime, KubernetesNamespace)
+    engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
+    owns, settings = state.viewpoint.owns, base.settings.backups
+    claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, settings=settings)
+    return BackupJobs(state.view.access, base.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
+
+
+def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
+    store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
+    orders = BackupOrders(
+        store,
+        state.mesh,
+        base.random,
+        access_of=access_of,
+        holder_at=partial(_holder_at, state),
+        here=jobs.serve,
+        name_of=state.viewpoint.name_of,
+    )
+    ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
+    context = BackupContext(
+        acts=acts,
+        place=place_of(base.identity.peer_id),
+        least_version=lambda: least_version_in(state.projection.policy()),
+    )
+    restores = Restores(store, orders, ledger, base.clock, base.random)
+    return BackupSupervision(store, base.clock, context, orders, ledger, restores)
+
+
+def _make_leftovers(base: Foundation, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
+    acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
+    held = partial(_held_claims, state)
+    return BackupLeftovers(
+        state.store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held, has_read=state.reader.has_read
+    )
+
+
+def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:
+    claim, space = state.store.find("PersistentVolumeClaim", namespace, name), namespace_id(namespace)
+    users = [object_of(workload) for workload in workloads_using(claim, state.store)] if claim is not None else []
+    return data_holder(state.view, place, space, users=users, homes=state.view.access.homes(space))
+
+
+def _held_claims(state: ClusterState) -> list[ClaimAddress]:
+    return [claim.address for claim in deleted_claims(state.projection) if claim.is_held]
+
+
+def _is_newest(state: ClusterState, obj: Obj) -> bool:
+    row = state.projection.object(KINDS[obj["kind"]], object_of(obj))
+    return row is not None and row.generation == obj["metadata"]["generation"]
+
+
+def _phase(work: Execution, key: ReplicaKey) -> str:
+    status = work.placement.status_of(key)
+    return status.phase if status is not None else ""

@@ -1,0 +1,37 @@
+"""Adds GitOps to the node. The controllers' process applies the commits, so the node only shows statuses and previews."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from veil.api.sources import ApiSources
+from veil.cluster.mesh.ports import Handler
+from veil.features.gitops.node.events import SOURCE_EVENTS
+from veil.features.gitops.node.previews import Previews
+from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+
+
+class GitOpsCapability(Capability):
+    """Shows the statuses of GitSources on all home nodes, and what their next commits would change."""
+
+    def __init__(self, node: CoreParts) -> None:
+        base, state, settings = node.base, node.state, node.base.settings
+        self._sources = Sources(mesh=state.mesh, access=state.view.access, store=state.store, acting=state.acting)
+        self._previews = Previews(
+            state.store,
+            base.endpoint.socket,
+            settings.directory / "previews",
+            operator=base.chain.operator,
+            git_paths=settings.git_paths,
+            git_hosts=settings.git_hosts,
+        )
+
+    def loops(self) -> list[Periodic]:
+        return [Periodic("GitSources", self._sources.sync, SOURCES_S, needs_chain=True, woken_by_mesh=True)]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {SOURCES: self._sources.serve, SOURCE_EVENTS: self._sources.events.serve}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, previewer=self._previews)

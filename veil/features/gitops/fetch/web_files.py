@@ -1,0 +1,105 @@
+"""Fetches one file from a web server or an OCI registry. Each connection, also after a redirect, is under the address rules."""
+
+import re
+import ssl
+from collections.abc import Mapping
+from typing import Annotated
+from urllib.parse import urljoin
+
+import msgspec
+from yarl import URL
+
+from veil.base.outbound.hosts import Hosts
+from veil.base.outbound.sessions import Requests
+from veil.base.types import Secret
+from veil.errors import DigestMismatch, InvalidInput
+from veil.features.gitops.fetch import https
+from veil.features.gitops.fetch.chart_index import newest
+from veil.features.gitops.render.ports import SourceLogin
+from veil.host.runtime.images.credentials import Logins, RegistryLogin
+from veil.host.runtime.images.oci import Descriptor, sha256
+from veil.host.runtime.images.reference import parse_reference
+from veil.host.runtime.images.registry import CONNECT_TIMEOUT_S, MAX_REDIRECTS, READ_TIMEOUT_S, RegistrySource
+from veil.model.manifest.references import LOGIN_KEY
+
+FILE_MAX_BYTES = 64 << 20
+
+
+class _Layer(msgspec.Struct, rename="camel"):
+    media_type: str
+    digest: Annotated[str, msgspec.Meta(pattern=r"^sha256:[0-9a-f]{64}\Z")]
+    size: Annotated[int, msgspec.Meta(ge=0, le=FILE_MAX_BYTES)]
+
+
+class _Artifact(msgspec.Struct):
+    layers: list[_Layer]
+
+
+def _same_server(url: str, other: str) -> bool:
+    """True if a login for one address may go to the other."""
+    first, second = URL(url), URL(other)
+    return (first.scheme, first.host, first.port) == (second.scheme, second.host, second.port)
+
+
+def _trust(ca: str, *, is_own: bool) -> ssl.SSLContext:
+    """Returns the TLS context for a server. Another server with a repository's archives may also have a public authority."""
+    if is_own or not ca:
+        return https.trust(ca)
+    context = ssl.create_default_context()
+    context.load_verify_locations(cadata=ca)
+    return context
+
+
+async def web_file(url: str, login: SourceLogin, hosts: Hosts, *, login_for: str) -> bytes:
+    """Returns a file. The login goes only to the server of ``login_for``, and only over https. Raises VeilError."""
+    address, schemes = str(URL(url)), ("https",) if "password" in login else ("https", "http")
+    async with Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S) as requests:
+        for _ in range(MAX_REDIRECTS + 1):
+            if URL(address).scheme not in schemes or URL(address).user:
+                raise InvalidInput("the address, and each redirect, must begin with https:// and have no login in it")
+            is_own, headers = _same_server(login_for, address), {}
+            if is_own and "password" in login:
+                headers["Authorization"] = https.authorization(login.get("username", ""), login["password"].encode())
+            trust = _trust(login.get("ca.crt", ""), is_own=is_own)
+            async with requests.request("GET", address, headers=headers, trust=trust) as answer:
+                if answer.status == 200:
+                    return await answer.read(max_bytes=FILE_MAX_BYTES)
+                if answer.status not in (301, 302, 303, 307, 308):
+                    raise InvalidInput(f"the server answers with HTTP {answer.status}", hint="check the address and the login")
+                schemes = ("https", URL(address).scheme)
+                address = urljoin(address, answer.headers.get("Location", ""))
+    raise InvalidInput(f"over {MAX_REDIRECTS} redirects", hint="check the address")
+
+
+async def oci_layer(url: str, ref: Mapping[str, str], media_type: str, login: SourceLogin, hosts: Hosts) -> bytes:
+    """Returns what :meth:`veil.features.gitops.render.ports.OtherServers.artifact` describes. Raises VeilError."""
+    if "ca.crt" in login:
+        raise InvalidInput("certSecretRef is not supported for registries: add the authority to those of each home node")
+    name = url.removeprefix("oci://")
+    reference, account = parse_reference(name), None
+    if LOGIN_KEY in login:
+        account = Logins((Secret(login[LOGIN_KEY].encode()),)).find(reference.registry, reference.repository)
+    elif "password" in login:
+        account = RegistryLogin(login.get("username", ""), Secret(login["password"].encode()), sealed=True)
+    if ref.get("digest"):
+        reference = parse_reference(f"{name}@{ref['digest']}")
+    elif ref.get("semver"):
+        async with RegistrySource(reference, account, hosts) as registry:
+            tags = [tag for tag in await registry.tags() if re.search(ref.get("semverFilter", ""), tag)]
+        reference = parse_reference(f"{name}:{newest(tags, ref['semver'])}")
+    elif ref.get("tag"):
+        reference = parse_reference(f"{name}:{ref['tag'].replace('+', '_')}")
+    async with RegistrySource(reference, account, hosts) as registry:
+        layers = msgspec.json.decode((await registry.root())[0], type=_Artifact).layers
+        layer = next((layer for layer in layers if media_type in ("", layer.media_type)), None)
+        if layer is None:
+            raise InvalidInput(f"it has no layer {media_type}", hint="check the address")
+        content = b"".join([piece async for piece in registry.blob(Descriptor(layer.media_type, layer.digest, layer.size))])
+    return verified(content, layer.digest)
+
+
+def verified(content: bytes, digest: str) -> bytes:
+    """Returns the content if it has the digest, or none is known. Raises DigestMismatch."""
+    if digest and sha256(content) not in (digest, f"sha256:{digest}"):
+        raise DigestMismatch("the archive does not have the digest that the server lists", hint="ask its publisher")
+    return content

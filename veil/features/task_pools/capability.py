@@ -1,0 +1,100 @@
+"""Adds task pools to the node, both where it is a home node and where it holds slots."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from veil.api.sources import ApiSources
+from veil.base.types import PeerId
+from veil.cluster.mesh.ports import Handler
+from veil.errors import NodeUnavailable
+from veil.features.task_pools.desk import TaskDesk
+from veil.features.task_pools.scheduler import TaskHome, TaskScheduler
+from veil.features.task_pools.sizing import PoolSizing
+from veil.features.task_pools.writer import TaskWriter
+from veil.model.store.envelopes import envelope_of
+from veil.model.wire.compatibility import TASK_POOLS
+from veil.model.wire.objects import KINDS, namespace_id, object_id
+from veil.model.wire.peers.tasks import TASK_NEWS, TASKS
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.home_images import home_images
+from veil.secrecy.placement.settings import PRESETS
+
+SYNC_S = 2.0
+TEND_S = 5.0
+DEADLINE_S = 10.0
+
+_SCHEDULING = "tasks"
+
+
+class TasksCapability(Capability):
+    """Accepts a namespace's tasks only on its first home node, also while that is down.
+
+    The chain names exactly one first home node, whereas two nodes could each take themselves for the first that is alive.
+    """
+
+    def __init__(self, node: CoreParts) -> None:
+        state, base, slots = node.state, node.base, node.work.hosting.slots
+        self._state = state
+        home = TaskHome(
+            table=base.journal.task_objects,
+            store=state.store,
+            holders=state.reports.holders,
+            clock=base.clock,
+            random=base.random,
+            ask=partial(self._request, TASKS),
+            acts=self._acts,
+            has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
+            namespace_uid=self._namespace_uid,
+            public_name=partial(node.state.projection.names.public_name, "Workload"),
+            images=partial(home_images, base.settings.directory, state.viewpoint),
+            on_run=state.reports.note_task,
+            wake=partial(node.later_parts.wake, _SCHEDULING),
+            lease_s=PRESETS[base.settings.preset].lease_s,
+        )
+        self._tasks = TaskScheduler(home)
+        self._sizing = PoolSizing(self._tasks.queues, base.clock, acts=home.acts, apply=node.upkeep.claims.apply)
+        self._desk = TaskDesk(slots, base.random, partial(self._request, TASK_NEWS)) if slots else None
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic(_SCHEDULING, self._tasks.sync, SYNC_S, needs_chain=True),
+            Periodic("sizes of task pools", self._sizing.sync, SYNC_S, needs_chain=True),
+            Periodic("finished tasks", self._tend, TEND_S, needs_chain=True),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {TASK_NEWS: self._tasks.links.serve_news, TASKS: self._serve}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, writer=TaskWriter(sources.writer, self._tasks))
+
+    async def close(self) -> None:
+        await self._tasks.close()
+        if self._desk is not None:
+            await self._desk.calls.close()
+
+    async def _tend(self) -> None:
+        self._tasks.lifecycle.expire()
+        if self._desk is not None:
+            await self._desk.tend()
+
+    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+        if self._desk is None or not self._state.follower.caught_up:
+            raise NodeUnavailable("this node runs no tasks now")
+        return await self._desk.serve(peer, payload)
+
+    async def _request(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
+        if peer == self._state.mesh.peer_id:
+            return await self.protocols()[protocol](peer, payload)
+        return await self._state.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
+
+    def _acts(self, name: str) -> bool:
+        access, own, namespace = self._state.view.access, self._state.mesh.peer_id, namespace_id(name)
+        return access.homes(namespace)[:1] == (own,) and access.writes(own, namespace)
+
+    def _namespace_uid(self, name: str) -> str:
+        row = self._state.projection.object(KINDS["Namespace"], object_id(name, ""))
+        envelope = envelope_of(row) if row is not None else None
+        return envelope.uid.hex() if envelope is not None else ""

@@ -1,0 +1,49 @@
+"""Reports to a borrower what it has held on this machine, and nothing of any other organisation."""
+
+import heapq
+from itertools import chain, pairwise
+
+from veil.base.types import PeerId
+from veil.errors import Forbidden
+from veil.features.usage.lent import LentHours
+from veil.model.store.journal.usage import LENT, UsageMeter
+from veil.model.store.rows import NodeRow
+from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.lending import StatementLine, StatementQuestion, UsageStatement
+from veil.node.parts.capability import CoreParts
+
+CHANGES_MAX = 512
+"""A statement ends after so many changes of the borrower's load."""
+
+
+class LenderStatements:
+    def __init__(self, node: CoreParts, lent: LentHours) -> None:
+        self._projection, self._access, self._record = node.state.projection, node.state.view.access, node.base.journal.usage
+        self._lent = lent
+
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers a StatementQuestion. Raises Forbidden, WireInvalid, StorageUnavailable."""
+        question, asker = decode(payload, StatementQuestion), self._projection.members().get(sender)
+        if asker is None or asker.confirmed_operator is None:
+            raise Forbidden("only a member's organisation gets its hours")
+        if self._lent.counted_ms < question.until_ms:
+            self._lent.count()
+        since_ms, until_ms = question.since_ms, max(question.since_ms, min(question.until_ms, self._lent.counted_ms))
+        meters = {
+            number: meter for number, meter in self._record.meters(since_ms, until_ms).items() if self._is_for(asker, meter)
+        }
+        changes = {number: self._record.changes_ms(number, since_ms, CHANGES_MAX) for number in meters}
+        earliest = heapq.nsmallest(CHANGES_MAX, chain(*changes.values()))
+        end_ms = min(until_ms, earliest[-1]) if len(earliest) == CHANGES_MAX else until_ms
+        lines = []
+        for number, meter in meters.items():
+            edges = [since_ms, *(at_ms for at_ms in changes[number] if at_ms < end_ms), end_ms]
+            for (first_ms, last_ms), hours in zip(pairwise(edges), self._record.hours(number, edges), strict=True):
+                if any(hours):
+                    lines.append(StatementLine(meter.namespace, first_ms, last_ms, hours.pack()))
+        return encode(UsageStatement(lines=tuple(lines), until_ms=end_ms, has_more=end_ms < until_ms))
+
+    def _is_for(self, asker: NodeRow, meter: UsageMeter) -> bool:
+        if meter.side != LENT or meter.partner != asker.organisation:
+            return False
+        return meter.partner == self._access.common_account(asker.operator) or self._access.is_own(asker.peer, meter.namespace)

@@ -1,0 +1,95 @@
+"""Says how containers have ended. The journal keeps that, because a runtime forgets it at a restart and at a reboot."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from ipaddress import IPv4Address
+
+from veil.host.agent.backoff import History
+from veil.host.agent.decisions import Observation, final, is_running
+from veil.host.agent.logs import last_words
+from veil.host.agent.logs.files import previous_of
+from veil.host.agent.plan.probes import ContainerHealth
+from veil.host.agent.plan.spec import InstancePlan, Planned
+from veil.host.agent.status import COMPLETED, ERROR
+from veil.host.runtime.ports import Container, ContainerState
+from veil.model.store.journal.restarts import NO_END, RunEnd
+from veil.model.wire.peers.containers import (
+    LAST_WORDS_MAX_BYTES,
+    OOM_KILLED,
+    REPLICA_LAST_WORDS_MAX_BYTES,
+    ContainerEnd,
+    ContainerReport,
+)
+
+UNSEEN, UNSEEN_CODE = "Unknown", 255
+"""Kubernetes shows this reason and this exit code for an end that no process saw."""
+
+
+def last_end(container: Container, history: History) -> RunEnd:
+    """Returns the end to remember, given the runtime's latest description of a container."""
+    if is_running(container):
+        return NO_END if history.interrupted else history.end  # a shutdown was cut short
+    if container.state is ContainerState.CREATED or history.interrupted or not history.started:
+        return history.end
+    if container.exit_code is None:
+        return history.end if history.has_ended else RunEnd(UNSEEN, UNSEEN_CODE, history.last_s)
+    reason = OOM_KILLED if container.out_of_memory else ERROR if container.exit_code else COMPLETED
+    if history.has_ended and history.end.reason == OOM_KILLED:  # its cgroup, which says so, may be gone by now
+        reason = OOM_KILLED
+    return RunEnd(reason, container.exit_code, history.last_s, container.finished_s)
+
+
+def as_remembered(plan: InstancePlan, planned: Planned, container: Container, history: History) -> Container:
+    """Returns the container with its exit code, if it had ended for good before the runtime forgot how."""
+    is_cut_short = history.interrupted and container.state is ContainerState.EXITED  # its answer to SIGTERM is no result
+    if not (container.state is ContainerState.UNKNOWN or is_cut_short) or not history.has_ended or history.end.reason == UNSEEN:
+        return container
+    ended = replace(container, state=ContainerState.EXITED, exit_code=history.end.exit_code, finished_s=history.end.finished_s)
+    return ended if final(plan, planned, ended, history, ContainerHealth()) else container
+
+
+def as_completed(plan: InstancePlan, planned: Planned, history: History) -> Container | None:
+    """Returns a container that had done its work before `veil node reset` removed it, so that it does not run again."""
+    if history.end.reason != COMPLETED or not history.has_ended:
+        return None
+    gone = Container(id=planned.spec.id, state=ContainerState.UNKNOWN, started_s=history.last_s, labels=planned.spec.labels)
+    remembered = as_remembered(plan, planned, gone, history)
+    return remembered if remembered.state is ContainerState.EXITED else None
+
+
+def container_reports(
+    plan: InstancePlan, actual: Collection[Container], seen: Observation, address: str = ""
+) -> tuple[ContainerReport, ...]:
+    """Returns what the readers of an Instance's logs learn of each container."""
+    by_id = {container.id: container for container in actual}
+
+    def report(planned: Planned) -> ContainerReport:
+        container, history = by_id.get(planned.spec.id), seen.histories[planned.name]
+        health = seen.healths.get(planned.name, ContainerHealth())
+        return ContainerReport(
+            name=planned.name,
+            restarts=max(0, history.count),
+            started_s=int(container.started_s) if container is not None and is_running(container) else 0,
+            is_over=final(plan, planned, container, history, health),
+            last_end=reported_end(history.end, _last_words(plan, planned, history)) if history.end.reason else None,
+            has_started=health.started,
+            is_ready=health.ready,
+            address=int(IPv4Address(address or 0)),
+        )
+
+    return tuple(map(report, plan.everything))
+
+
+def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes:
+    if (path := planned.spec.last_words) is None:
+        return b""
+    share = min(LAST_WORDS_MAX_BYTES, REPLICA_LAST_WORDS_MAX_BYTES // len(plan.everything))
+    own, *logs = (file if history.has_ended else previous_of(file) for file in (path, planned.spec.stdout, planned.spec.stderr))
+    quotes = planned.quotes_log and history.end.exit_code != 0
+    return last_words.read(own, share) or (last_words.quoted(logs)[-share:] if quotes else b"")
+
+
+def reported_end(end: RunEnd, words: bytes) -> ContainerEnd:
+    return ContainerEnd(
+        reason=end.reason, exit_code=end.exit_code, started_s=int(end.started_s), finished_s=int(end.finished_s), last_words=words
+    )

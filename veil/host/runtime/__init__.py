@@ -1,0 +1,1 @@
+"""Drives container runtimes (containerd, Docker, plain processes) behind the interface in :mod:`veil.host.runtime.ports`."""

@@ -1,0 +1,37 @@
+"""Says which organisations' nodes may run a workload, and so get its keys. Every node computes it from the chain alone."""
+
+from collections.abc import Collection
+from typing import Protocol
+
+from veil.base.types import NamespaceId, ObjectId, namespace_object_id, namespace_of
+from veil.model.store.envelopes import envelope_of
+from veil.model.store.rows import NodeRow, ObjectRow
+from veil.model.wire.objects import KINDS, Envelope
+
+
+class _Chain(Protocol):
+    def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None: ...
+
+
+def organisations_for(chain: _Chain, workload: Envelope, *, before: float = float("inf")) -> tuple[bytes, ...]:
+    """Returns the accounts that the workload names, or else those that its namespace names; none where all may run it.
+
+    The namespace counts only if it was last written before the block ``before``.
+    """
+    return workload.organisations or organisations_of_namespace(chain, namespace_of(workload.object_id), before=before)
+
+
+def organisations_of_namespace(chain: _Chain, namespace: NamespaceId, *, before: float = float("inf")) -> tuple[bytes, ...]:
+    """Returns the accounts that the Namespace names, if it was last written before the block ``before``."""
+    row = chain.object(KINDS["Namespace"], namespace_object_id(namespace))
+    envelope = envelope_of(row) if row is not None and row.block < before else None
+    return envelope.organisations if envelope is not None else ()
+
+
+def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:
+    """True if there is no list, or it has the node's operator or organisation. An account has to agree to operating a node."""
+    if not organisations:
+        return True
+    if node is None or node.confirmed_operator is None:
+        return False
+    return any(f"0x{account.hex()}" in (node.operator.lower(), node.organisation.lower()) for account in organisations)

@@ -1,1 +1,0 @@
-"""A coordinator gives replicas the places that their namespace has already (:mod:`veil.placement.log.takeovers`)."""

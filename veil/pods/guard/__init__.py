@@ -1,6 +1,0 @@
-"""Stops the Instances of a node that has fallen silent.
-
-When a machine dies, its containers end too. A cluster outlives its node, and would run replicas that other members have been
-given meanwhile. So the node renews a Lease (:mod:`veil.pods.guard.heartbeat`), and pods of their own watch it
-(:mod:`veil.pods.guard.watch`). The guard only stops: the node starts a replica again when a coordinator lets it.
-"""

@@ -1,1 +1,0 @@
-"""Drives container runtimes (containerd, Docker, plain processes) behind the interface in :mod:`veil.runtime.ports`."""

@@ -1,5 +1,0 @@
-"""Drives containers through the Docker API: dockerd, or podman's compatible socket."""
-
-from veil.runtime.docker.driver import DockerRuntime
-
-__all__ = ["DockerRuntime"]

@@ -1,0 +1,142 @@
+"""Makes the PersistentVolumeClaims of a StatefulSet's replicas, and keeps them in step with its claim templates. Pure.
+
+A StatefulSet that a release before 0.8.0 stored has directories and no claims. It gets a claim for each directory, and then
+finds its data through them ("goes by its claims"). No file is touched, so a node that is away, or is killed between two of these
+writes, loses nothing.
+"""
+
+from collections.abc import Mapping
+from uuid import UUID
+
+from veil.base.types import LABEL_WORKLOAD, Obj
+from veil.model.kube_rules.quantity import parse_bytes
+from veil.model.manifest.claims import STARTS_EMPTY, address_of, is_made, is_terminating, own_address, own_volumes, place_of_claim
+from veil.model.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
+from veil.model.manifest.kubernetes.volume_claims import KIND, size_of
+from veil.model.manifest.schemas import API_VERSION
+from veil.model.manifest.steering import (
+    ENDS_WITH,
+    ORIGIN,
+    PLACES,
+    RESTORING,
+    goes_by_claims,
+    origin_of,
+    origin_text,
+    places_of,
+    restoring_of,
+)
+from veil.model.store.objects import ObjectStore
+from veil.model.wire.claims import ClaimAddress, address_at
+from veil.model.wire.scalars import LABELS_MAX
+from veil.secrecy.objects.claims.uses import claims_by_replica, instances_of, running_place
+
+
+def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
+    """Returns the claim for a replica's volume.
+
+    Only the node that received the StatefulSet knows the template's labels. Other nodes copy them from the first claim.
+    """
+    labels = claim_metadata(workload, address.volume)["labels"]
+    first_claim = store.find(KIND, address.namespace, own_address(workload, address.volume, 0).claim)
+    if not labels and first_claim is not None and address_of(first_claim) == own_address(workload, address.volume, 0):
+        labels = dict(list((first_claim["metadata"].get("labels") or {}).items())[: LABELS_MAX - 1])
+        labels.pop(STARTS_EMPTY, None)  # that was decided for the first claim's data alone
+    labels[LABEL_WORKLOAD] = address.owner
+    return {
+        "apiVersion": API_VERSION,
+        "kind": KIND,
+        "metadata": {"name": address.claim, "namespace": address.namespace, "labels": labels},
+        "spec": claim_spec(workload, address.volume, own_volumes(workload)[address.volume]),
+        "status": {ORIGIN: origin_text(address.origin)}
+        | ({ENDS_WITH: origin_text(address.origin)} if _has_policy(workload) else {}),
+    }
+
+
+def lacking_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns the claims to write for the replicas that have a node. An empty claim of the same name adopts the directory."""
+    to_write = []
+    for address, place in _directories(workload, store).items():
+        live = store.find(KIND, address.namespace, address.claim)
+        if goes_by_claims(workload):
+            to_write += [new_claim(workload, address, store)] if live is None else []
+        elif live is None or not (
+            place_of_claim(live) or address_of(live) == address or is_terminating(live) or not live["spec"]
+        ):
+            restoring = {RESTORING: [0]} if address.replica in restoring_of(workload) else {}
+            claim = live or new_claim(workload, address, store)
+            to_write.append(
+                {**claim, "status": {**claim["status"], ORIGIN: origin_text(address.origin), PLACES: [place], **restoring}}
+            )
+    return to_write
+
+
+def unclaimed_directories(workload: Obj, store: ObjectStore) -> list[str]:
+    """Returns the names of the directories that would end with a StatefulSet, because no claim names them yet."""
+    directories = () if goes_by_claims(workload) else _directories(workload, store)
+    claims = {address: store.find(KIND, address.namespace, address.claim) for address in directories}
+    return [address.claim for address, claim in claims.items() if claim is None or address_of(claim) != address]
+
+
+def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns updated copies of the claims that have to grow with their template, or to follow the retention policy."""
+    to_write = []
+    for replica, claims in claims_by_replica(workload, store).items():
+        addresses = [own_address(workload, volume, replica) for volume in own_volumes(workload)]
+        by_name = {address.claim: address for address in addresses}
+        for claim in claims:
+            if not claim["spec"] or is_terminating(claim):
+                continue
+            address = by_name[claim["metadata"]["name"]]
+            if (updated := _with_policy(_with_template_size(claim, workload, address), workload, address)) != claim:
+                to_write.append(updated)
+    return to_write
+
+
+def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns updated copies of the claims to exempt from the retention policy before a StatefulSet gets ``spec``.
+
+    A new `whenScaled: Delete` would delete the claims that an earlier scaling has left, because `whenDeleted` has marked them.
+    """
+    if live["spec"].get("claimsEndWithReplica") or not spec.get("claimsEndWithReplica"):
+        return []
+    namespace, uid = live["metadata"]["namespace"], UUID(live["metadata"]["uid"]).bytes
+    spared = []
+    for claim in store.list(KIND, namespace):
+        origin = None if is_terminating(claim) else origin_of(claim, ENDS_WITH)
+        owner = address_at(namespace, claim["metadata"]["name"], origin) if origin else None
+        if owner is not None and owner.uid == uid and owner.replica >= live["spec"]["replicas"]:
+            spared.append({**claim, "status": {**claim["status"], ENDS_WITH: ""}})
+    return spared
+
+
+def _directories(workload: Obj, store: ObjectStore) -> Mapping[ClaimAddress, str]:
+    """Returns the place of each directory that a replica has, or is about to get."""
+    places = {} if goes_by_claims(workload) else dict.fromkeys(restoring_of(workload), "")
+    for instance in instances_of(workload, store):
+        if instance["spec"]["replica"] < workload["spec"]["replicas"] and (place := running_place(instance)):
+            places[instance["spec"]["replica"]] = place
+    if not goes_by_claims(workload):
+        places |= {replica: place for replica, place in enumerate(places_of(workload)) if place}
+    return {
+        own_address(workload, volume, replica): places[replica] for replica in sorted(places) for volume in own_volumes(workload)
+    }
+
+
+def _with_template_size(claim: Obj, workload: Obj, address: ClaimAddress) -> Obj:
+    """Returns the claim, grown to its template's size. A claim that its owner wrote keeps its size."""
+    size = own_volumes(workload)[address.volume]
+    if not is_made(claim) or parse_bytes(size) <= parse_bytes(size_of(claim["spec"])):
+        return claim
+    return {**claim, "spec": {**claim["spec"], "resources": {"requests": {"storage": size}}}}
+
+
+def _with_policy(claim: Obj, workload: Obj, address: ClaimAddress) -> Obj:
+    """Marks or unmarks the claim for the retention policy. As in Kubernetes, only claims of wanted replicas get the mark."""
+    is_marked = origin_of(claim, ENDS_WITH) == address.origin
+    if _has_policy(workload) and not is_marked and address.replica < workload["spec"]["replicas"]:
+        return {**claim, "status": {**claim["status"], ENDS_WITH: origin_text(address.origin)}}
+    return {**claim, "status": {**claim["status"], ENDS_WITH: ""}} if is_marked and not _has_policy(workload) else claim
+
+
+def _has_policy(workload: Obj) -> bool:
+    return bool(workload["spec"].get("claimsEndWithWorkload") or workload["spec"].get("claimsEndWithReplica"))

@@ -1,0 +1,72 @@
+"""Writes a Namespace's home nodes and rights to the registry, whose values are the ones that nodes obey.
+
+The Namespace object only says what its owner wants. Each value is set by a transaction of its own, after the object's. If one is
+refused, the previous value stays, and the next apply sends what is missing.
+"""
+
+from collections.abc import Sequence
+
+from eth_utils.address import to_checksum_address
+
+from veil.base.identity import parse_peer_id, peer_id_text
+from veil.base.types import Address, Obj, PeerId
+from veil.cluster.chain.ports import Registry
+from veil.cluster.chain.records import Right
+from veil.errors import ConfigInvalid
+from veil.model.store.projection import Projection
+from veil.model.wire.objects import namespace_id
+
+_RIGHTS = (("editors", Right.WRITE), ("viewers", Right.VIEW))
+
+
+class Namespaces:
+    """Reads and writes home nodes and rights; ``name`` is always that of the Namespace."""
+
+    def __init__(self, chain: Registry, projection: Projection) -> None:
+        self._chain = chain
+        self._projection = projection
+
+    def homes(self, name: str) -> tuple[PeerId, ...]:
+        """Returns the namespace's home nodes as the registry has them."""
+        return self._projection.namespace(namespace_id(name)).homes
+
+    def check(self, spec: Obj) -> None:
+        """Raises ConfigInvalid for a home node that the registry would not accept."""
+        registered = {row.peer for row in self._projection.nodes() if row.status != "Gone"}
+        if unknown := [peer for peer in _homes(spec) if peer not in registered]:
+            raise ConfigInvalid(
+                f"spec.homePeers: {peer_id_text(unknown[0])} is not a registered node",
+                hint="`veil get nodes -o json` shows the peer IDs of registered nodes",
+            )
+
+    async def anchor(self, name: str, spec: Obj, before: Obj) -> None:
+        """Sends the home nodes, editors and viewers of ``spec`` to the registry, where they differ.
+
+        It revokes only rights that the previous spec, ``before``, named. Rights that were granted in another way stay.
+        """
+        namespace = namespace_id(name)
+        if (homes := _homes(spec)) != self.homes(name):
+            await self._chain.set_home_peers(namespace, homes)
+        wanted_rights = _rights(spec)
+        for account in sorted(wanted_rights.keys() | _rights(before).keys()):
+            rights = wanted_rights.get(account, Right.NONE)
+            if account != self._chain.operator and await self._chain.rights_of(namespace, account) != rights:
+                await self._chain.set_access(namespace, account, rights)
+
+    def is_anchored(self, name: str, spec: Obj) -> bool:
+        """True once this node has read the home nodes that ``spec`` names from the chain."""
+        return self.homes(name) == _homes(spec)
+
+
+def _homes(spec: Obj) -> tuple[PeerId, ...]:
+    return tuple(parse_peer_id(text) for text in spec.get("homePeers") or ())
+
+
+def _rights(spec: Obj) -> dict[Address, Right]:
+    rights: dict[Address, Right] = {}
+    for field, right in _RIGHTS:
+        accounts: Sequence[str] = spec.get(field) or ()
+        for text in accounts:
+            account = Address(to_checksum_address(text))
+            rights[account] = rights.get(account, Right.NONE) | right
+    return rights

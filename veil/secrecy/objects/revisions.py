@@ -1,0 +1,58 @@
+"""Keeps a Workload's last templates on nodes that can read them, so that a rollout can be undone.
+
+A Revision exists only on this node. The API shows it as the ReplicaSet that `kubectl rollout history` and `undo` look for.
+"""
+
+from veil.base.types import LABEL_WORKLOAD, Obj, metadata_of
+from veil.model.rollout.instance import desired_of
+from veil.model.store.objects import ObjectStore
+
+KIND = "Revision"
+
+REVISIONS_KEPT = 10
+"""How many revisions of each Workload are kept, the present one included: as many as Kubernetes keeps."""
+
+
+def keep(store: ObjectStore, workload: Obj) -> None:
+    """Stores the workload's present template as a Revision, unless that exists or this node cannot read the template."""
+    metadata, generation = metadata_of(workload), desired_of(workload).generation
+    name, namespace = f"{metadata['name']}-{generation}", metadata["namespace"]
+    existing = store.find(KIND, namespace, name)
+    if "template" not in workload["spec"] or (existing and existing["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):
+        return
+    kept_metadata = {key: metadata[key] for key in ("name", "namespace", "uid", "labels", "annotations") if key in metadata}
+    store.put(
+        {
+            "apiVersion": workload["apiVersion"],
+            "kind": KIND,
+            "metadata": {"name": name, "namespace": namespace, "labels": {LABEL_WORKLOAD: metadata["name"]}},
+            "spec": {"revision": generation, "workload": {**workload, "metadata": kept_metadata, "status": {}}},
+        }
+    )
+    revisions = of_workload(store, namespace, metadata["name"])
+    for revision in revisions:
+        if revision["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
+            store.delete(KIND, namespace, revision["metadata"]["name"])
+    for revision in revisions[:-REVISIONS_KEPT]:
+        store.delete(KIND, namespace, revision["metadata"]["name"])
+
+
+def of_workload(store: ObjectStore, namespace: str, name: str) -> list[Obj]:
+    """Returns the Revisions that are kept of a Workload, the oldest first."""
+    return sorted(store.grouped(KIND, _workload_of).of((namespace, name)), key=lambda revision: int(revision["spec"]["revision"]))
+
+
+def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
+    """Returns the Revision that an Instance runs, if it is kept here."""
+    spec = instance["spec"]
+    return store.find(KIND, instance["metadata"]["namespace"], f"{spec.get('workload')}-{spec.get('generation')}")
+
+
+def forget(store: ObjectStore, namespace: str, name: str) -> None:
+    """Deletes the Revisions of a Workload that is gone."""
+    for revision in of_workload(store, namespace, name):
+        store.delete(KIND, namespace, revision["metadata"]["name"])
+
+
+def _workload_of(revision: Obj) -> tuple[str, str]:
+    return revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD]

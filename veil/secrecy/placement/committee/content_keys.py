@@ -1,0 +1,275 @@
+"""A committee member holds shares of content keys, and gives them to the node that a round chose.
+
+A *content key* opens one sealed part of a workload: its exact resources, or its template. The member finds the winner by
+combining the partial decryptions itself. Each partial is signed by a member that checked the round, and names that round's
+transcript. So a coordinator cannot use one workload's decision to get another's resources. Where marks are sealed, the member
+sees only the parts of the winner's mark. Any number of nodes may be marked, so it limits how many it serves in a round.
+
+A takeover needs no decision (:mod:`veil.secrecy.placement.log.takeovers`). A member lets each place serve one replica.
+
+In both cases the replica must have no other holder (:mod:`veil.secrecy.placement.committee.holders`).
+"""
+
+import logging
+from dataclasses import dataclass
+
+from veil.base.bounded_dict import BoundedDict
+from veil.base.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
+from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
+from veil.model.store.organisations import is_among, organisations_for
+from veil.model.wire.codec import decode
+from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.objects import SealedPart
+from veil.model.wire.placement.marks import MarkKeyRequest
+from veil.model.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Leaf, Open
+from veil.model.wire.placement.takeovers import TakeoverKeyRequest
+from veil.model.wire.sealed import share_label
+from veil.secrecy.fhe.sharing import SHARE_BYTES
+from veil.secrecy.placement.committee.holders import KnownHolders
+from veil.secrecy.placement.effects import Effects, FetchContent
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.log import takeovers
+from veil.secrecy.placement.log.bindings import is_bound
+from veil.secrecy.placement.log.leaves import hash_of
+from veil.secrecy.placement.messages import read_commits, read_round
+from veil.secrecy.placement.ports import EpochParts
+from veil.secrecy.placement.rules.decision import shown_max
+from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch
+from veil.secrecy.placement.rules.groups import is_trial
+from veil.secrecy.placement.rules.marks import check_claim, transcript_of
+from veil.secrecy.placement.rules.ranking import shard_of
+from veil.secrecy.placement.settings import ROUNDS_HELD_MAX
+
+log = logging.getLogger(__name__)
+
+DECISIONS_REMEMBERED_MAX = 4096
+"""How many verified decisions a member remembers (64 bytes each): more than are made while an append becomes final."""
+
+
+AnyKeyRequest = KeyRequest | MarkKeyRequest | TakeoverKeyRequest
+
+
+@dataclass(frozen=True, slots=True)
+class _Grant:
+    """A request that was checked and waits for its sealed part."""
+
+    opened: Open
+    winner: PeerId
+    piece: str
+    leaf: Leaf | None
+    """The leaf by which the winner holds a replica; None for the key of the resources."""
+    until_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class _EarlyRequest:
+    """A request for a template's key that arrived before this member saw the leaf's append."""
+
+    sender: PeerId
+    request: AnyKeyRequest
+    bound: AnyBound
+    until_s: float
+
+
+class KeyKeeper:
+    """Answers KeyRequests. A refused one is not answered: the winner's and the coordinator's time limits end the wait."""
+
+    def __init__(self, local: Local, holders: KnownHolders) -> None:
+        self.local = local
+        self._holders = holders
+        self._grants = BoundedDict[tuple[Digest, PeerId, RoundId], _Grant](ROUNDS_HELD_MAX)
+        self._early = BoundedDict[tuple[RoundId, PeerId], _EarlyRequest](ROUNDS_HELD_MAX)
+        self._parts = BoundedDict[Digest, bytes](ROUNDS_HELD_MAX)
+        self._winners = BoundedDict[RoundId, set[PeerId]](DECISIONS_REMEMBERED_MAX)
+        self._verified = BoundedDict[tuple[Digest, PeerId], None](DECISIONS_REMEMBERED_MAX)
+        """The decisions and takeovers that this member has verified, by transcript and winner."""
+        self._successors = BoundedDict[Digest, ReplicaKey](DECISIONS_REMEMBERED_MAX)
+        """The replica that has taken over each place, by the hash of its leaf."""
+
+    def on_key_request(self, sender: PeerId, request: AnyKeyRequest, *, may_wait: bool = True) -> Effects:
+        """Gives a share to the winner. A request that is ahead of this node's view of the log waits for it, for ``offer_s``."""
+        until_s = self.local.now() + self.local.settings.offer_s
+        bound = request.bound
+        try:
+            if isinstance(request, TakeoverKeyRequest):
+                opened = self._check_takeover(sender, request)
+                winner = PeerId(opened.candidates[0])
+            else:
+                opened, winner = self._check_round(sender, request), PeerId(request.winner)
+            if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
+                self._early[RoundId(opened.round), winner] = _EarlyRequest(sender, request, bound, until_s)
+                return []
+            digest = Digest(self._requested_part(opened, winner, request))
+        except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
+            log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
+            return []
+        if not is_trial(self.local.view, ObjectId(opened.object_id)):
+            self._holders.endorser.grant(opened, winner)
+        leaf = bound.leaf if bound is not None and request.piece == "template" else None
+        self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s)
+        return self._serve(digest, opened)
+
+    def _serve(self, digest: Digest, opened: Open) -> Effects:
+        part = self._parts.get(digest)
+        return [FetchContent(digest, workload=opened.object_id)] if part is None else self.on_content(digest, part)
+
+    @property
+    def waits_for_chain(self) -> bool:
+        """True if a request waits for its leaf to count."""
+        return bool(self._early)
+
+    def winners_of(self, round: RoundId) -> frozenset[PeerId]:
+        """Returns the nodes that ``round`` decided for and that this member was asked to give keys to."""
+        return frozenset(self._winners.get(round, ()))
+
+    def tick(self) -> Effects:
+        """Serves the requests that waited for a part, a leaf or a holder's end, and forgets those that are over."""
+        now = self.local.now()
+        for key in [key for key, grant in self._grants.items() if now > grant.until_s]:
+            del self._grants[key]
+        effects: Effects = []
+        for (digest, _, _), grant in list(self._grants.items()):
+            effects += self._serve(digest, grant.opened)
+        for early_key, early in list(self._early.items()):
+            if now > early.until_s or is_bound(self.local, early.bound, final=True):
+                del self._early[early_key]
+                effects += self.on_key_request(early.sender, early.request, may_wait=False)
+        return effects
+
+    def on_content(self, digest: Digest, content: bytes | None) -> Effects:
+        """Sends key shares once the sealed part that a granted request waits for has come."""
+        keys = [key for key in self._grants if key[0] == digest]
+        if content is None or not keys:
+            return []
+        self._parts[digest] = content
+        effects: Effects = []
+        for key in keys:
+            if self._has_no_rival(self._grants[key]):
+                effects += self._send_share(digest, content, self._grants.pop(key))
+        return effects
+
+    def _has_no_rival(self, grant: _Grant) -> bool:
+        """True if this member knows that no other node holds what the key is for."""
+        if self._holders.is_listening:
+            return False
+        if grant.leaf is None:
+            return not self._holders.held_before(grant.opened)
+        return not (self._holders.would_forget(grant.leaf) or self._holders.is_held_by_another(grant.leaf))
+
+    def _send_share(self, digest: Digest, content: bytes, grant: _Grant) -> Effects:
+        parts = self.local.parts_of(grant.opened.epoch)
+        if parts is None or self.local.now() > grant.until_s:
+            return []
+        try:
+            part = decode(content, SealedPart)
+            index = list(parts.key_epoch.committee).index(self.local.peer)
+            matches = (part.object_id, part.epoch, part.piece) == (grant.opened.object_id, grant.opened.epoch, grant.piece)
+            if not matches:
+                raise Untrusted("the sealed part belongs to another object, epoch or piece")
+            life = self.local.view.life(ObjectId(part.object_id))
+            share = _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch, life)
+        except (Untrusted, ValueError, IndexError) as error:
+            log.warning("no key share of part %s: %s", digest.hex()[:8], error)
+            return []
+        reply = ContentKeyShare(round=grant.opened.round, piece=part.piece, part=digest, member=index + 1, share=share)
+        return [self.local.send(grant.winner, reply)]
+
+    # checks of a request
+
+    def _check_round(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> Open:
+        """Returns the opening of a round that chose the request's winner. Raises Untrusted with the reason."""
+        opened, inputs = read_round(self.local, request.open, request.inputs)
+        read_commits(self.local, opened, inputs)
+        parts = self.local.parts_of(opened.epoch)
+        if parts is None or self.local.peer not in parts.key_epoch.committee:
+            raise Untrusted("this node is not in the round's committee")
+        shard = Shard(opened.shard)
+        is_ranked = self.local.ranking.may_coordinate(sender, shard, Term(opened.term))
+        if sender != request.open.signer or not is_ranked or shard != shard_of(ObjectId(opened.object_id)):
+            raise Untrusted("the request is not from a coordinator of the shard")
+        if request.piece == "resources" and self.local.wall_s() > opened.expires_s:
+            raise Untrusted("the round is over")
+        self._check_choice(parts, opened, request)
+        return opened
+
+    def _check_takeover(self, sender: PeerId, request: TakeoverKeyRequest) -> Open:
+        """Checks a takeover, and returns it as an opening. Its places are checked only at the first request. Raises Untrusted."""
+        takeover, opened = takeovers.read_takeover(request.takeover, self.local.cluster)
+        coordinator = PeerId(request.takeover.signer)
+        decision = takeovers.transcript_of(request.takeover), PeerId(opened.candidates[0])
+        parts, workload = self.local.parts_of(opened.epoch), find_workload(self.local.view, ObjectId(opened.object_id))
+        if parts is None or self.local.peer not in parts.key_epoch.committee or workload is None:
+            raise Untrusted("this node is not in the committee, or does not know the workload")
+        shard, term = Shard(opened.shard), Term(opened.term)
+        if sender not in (coordinator, *opened.candidates) or not self.local.ranking.may_coordinate(coordinator, shard, term):
+            raise Untrusted("the takeover is not from a coordinator of the shard")
+        if request.piece == "resources" and not self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s():
+            raise Untrusted("the takeover is over")
+        successors = {
+            hash_of(place.leaf): opened.key_of(replica) for place, replica in zip(takeover.places, opened.replicas, strict=True)
+        }
+        if any(self._successors.get(place, key) != key for place, key in successors.items()):
+            raise Untrusted("another replica has taken over the place")
+        if decision not in self._verified:  # keyed by transcript, because an opening of the oldest form can claim any round ID
+            if not self.local.serves_term(term) or not self.local.may_act(coordinator, shard, term):
+                raise Untrusted("it is of another term, or a coordinator of a higher rank answers")
+            takeovers.check_places(self.local, takeover, workload)
+        self._successors.update(successors)
+        self._verified[decision] = None
+        return opened
+
+    def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
+        """Checks that the round chose the request's winner, and records that. Raises Untrusted.
+
+        A decision that was accepted without a checking member stays valid when that member returns, so that its winner still gets
+        the template's key.
+        """
+        winner, round = PeerId(request.winner), RoundId(opened.round)
+        decision = transcript_of(request), winner
+        was_verified = decision in self._verified
+        cannot_check = self.local.cannot_check(round)
+        check_claim(self.local.cluster, parts, opened, request, lambda peer, epoch: was_verified or cannot_check(peer, epoch))
+        if len(self.winners_of(round) | {winner}) > shown_max(len(opened.replicas)):
+            raise Untrusted("the round has shown the resources to as many nodes as it may")
+        self._verified[decision] = None
+        self._winners.setdefault(round, set()).add(winner)
+
+    def _requested_part(self, opened: Open, winner: PeerId, request: AnyKeyRequest) -> bytes:
+        """Returns the digest of the part whose key is asked for. Raises Untrusted with the reason."""
+        workload = find_workload_in_epoch(self.local.view, ObjectId(opened.object_id), opened.epoch)
+        if workload is None or workload.generation != opened.generation:
+            raise Untrusted("the chain has a different generation")
+        row = self.local.view.nodes().by_peer.get(winner)
+        if not is_among(row, organisations_for(self.local.view, workload.envelope)):
+            raise Untrusted("the winner belongs to none of the organisations that may run the workload")
+        if request.piece == "resources":
+            digest = workload.envelope.resources
+        elif workload.envelope.trial:
+            raise Untrusted("a trial is never run")
+        else:
+            digest = workload.envelope.template
+            bound = request.bound
+            leaf = bound.leaf if bound else None
+            if bound is None or leaf is None or not is_bound(self.local, bound, final=True):
+                raise Untrusted("the leaf does not count: not appended, not deep enough, or not signed by two coordinators")
+            actual = (leaf.peer, leaf.object_id, leaf.generation, leaf.round)
+            expected = (winner, opened.object_id, opened.generation, opened.round)
+            if actual != expected or leaf.replica not in opened.replicas:
+                raise Untrusted("the leaf does not match the request")
+        if not digest:
+            raise Untrusted("the workload has no such part")
+        return digest
+
+
+def _share_in(plaintext: bytes, part: SealedPart, epoch: KeyEpoch, life: bytes) -> bytes:
+    """Returns the share in a box of ``part``. Raises Untrusted for anything else.
+
+    A *box* is a ciphertext that is sealed to this member, and the workload's owner chooses it. The owner may have copied in a box
+    with another object's share, with this node's mark, or with its share of the epoch's key.
+    """
+    if not plaintext.startswith(share_label(part.object_id, part.piece, life, always=epoch.seals_marks)):
+        raise Untrusted("the box was not made for this object and piece, in this life of its namespace")
+    share = plaintext.removeprefix(share_label(part.object_id, part.piece, life, always=True))
+    if len(share) != SHARE_BYTES:
+        raise Untrusted("the box holds something other than a share of this part's key")
+    return share

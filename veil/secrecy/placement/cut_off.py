@@ -1,0 +1,50 @@
+"""Finds out whether this node is *cut off*: the committee may be deciding on the other side of a partition, and not here.
+
+A majority of the committee decides a placement, so at most one side can. Only members that answer count: SWIM needs other nodes'
+reports to declare a node dead, and an isolated node gets none.
+"""
+
+from veil.base.types import Clock, PeerId
+from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.secrecy.placement.ports import ClusterView
+
+ASKED_EVERY_S = 0.5
+"""How long the answer is cached, because every tick asks for it."""
+
+
+class CutOff:
+    """Says, when called, whether this node is cut off.
+
+    ``patience_s``: how long a member may be silent before it counts, so that a busy moment is no partition.
+
+    While the chain's key epoch is not known here, any other node may be a committee member.
+    """
+
+    def __init__(self, mesh: Mesh, view: ClusterView, clock: Clock, *, patience_s: float) -> None:
+        self._mesh = mesh
+        self._view = view
+        self._clock = clock
+        self._patience_s = patience_s
+        self._silent_since_s: dict[PeerId, float] = {}
+        self._asked_s = float("-inf")
+        self._answer = True
+
+    def __call__(self) -> bool:
+        if (now := self._clock.monotonic_s()) - self._asked_s >= ASKED_EVERY_S:
+            self._asked_s, self._answer = now, self._is_cut_off(now)
+        return self._answer
+
+    def is_left_alone(self) -> bool:
+        """True if the cluster's only other node is silent, and can decide nothing without this one. SWIM never calls it dead."""
+        if self() or len(self._silent_since_s) != 1 or self._asked_s - min(self._silent_since_s.values()) < self._patience_s:
+            return False
+        return {member.peer for member in self._mesh.members()} == {self._mesh.peer_id, *self._silent_since_s}
+
+    def _is_cut_off(self, now: float) -> bool:
+        epoch, members = self._view.key_epoch(), self._mesh.members()
+        if epoch is None:
+            return any(member.peer != self._mesh.peer_id for member in members)
+        alive = {member.peer for member in members if member.state is PeerState.ALIVE}
+        silent = {PeerId(peer) for peer in epoch.committee} - alive
+        self._silent_since_s = {peer: self._silent_since_s.get(peer, now) for peer in silent}
+        return sum(now - since_s >= self._patience_s for since_s in self._silent_since_s.values()) >= epoch.threshold

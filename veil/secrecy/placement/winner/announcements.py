@@ -1,0 +1,149 @@
+"""A holder tells the committee what it holds, at each change and at the cadence of its renewals.
+
+A member that hears a holder gives the replica's keys to no other node (:mod:`veil.secrecy.placement.committee.holders`). So while
+so many members answer that the others cannot reach the threshold, the holder knows that no other node can get its replicas. The
+committee then *guards* them.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from msgspec.structs import asdict
+
+from veil.base.types import PeerId, ReplicaKey
+from veil.model.store.journal import Binding
+from veil.model.wire import compatibility
+from veil.model.wire.placement.holders import HELD_MAX, EndorsedHolding, Holding, HoldingHeard, digest_of, name_of
+from veil.model.wire.placement.rounds import Leaf
+from veil.secrecy.placement.effects import AnnounceHolding, Effects
+from veil.secrecy.placement.gate.claims import ReplicaClaim
+from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.winner.endorsements import claim_of
+from veil.secrecy.placement.winner.renewals import bound_of
+
+NEVER_S = float("-inf")
+
+
+@dataclass(slots=True)
+class _Member:
+    """Holds what one member was told. Times are monotonic."""
+
+    proofs: frozenset[bytes] | None = None
+    """The proofs that it should have; None if it is to get the whole list."""
+    names: frozenset[bytes] = frozenset()
+    """The names of their claims. A new signature changes a name, but is sent only with the next regular announcement."""
+    reads_endorsements: bool = False
+    sent_s: float = NEVER_S
+    is_sure: bool = False
+    """True if it has agreed to the last announcement."""
+    agreed_s: float = NEVER_S
+    """When the newest announcement that it agreed to was sent."""
+    has_probed: bool = False
+    freed: list[Leaf] = field(default_factory=list)
+    succeeded: list[Leaf] = field(default_factory=list)
+    """``freed`` and ``succeeded`` hold the leaves that the member has not confirmed yet."""
+
+
+class Announcements:
+    """Decides what to tell which member when, and what their answers mean."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self._members: dict[PeerId, _Member] = {}
+        self._since_s: dict[ReplicaKey, float] = {}
+        """When each replica was first announced."""
+        self._unbroken_since_s = NEVER_S
+        self._moving: list[Binding] = []
+
+    def due(self, bindings: Iterable[Binding], moving: Iterable[Binding] = ()) -> Effects:
+        """Returns the announcements that are due; ``bindings`` are all that this node wants to keep, ``moving`` the others."""
+        now, kept = self.local.now(), list(bindings)[:HELD_MAX]
+        self._moving = list(moving)[: HELD_MAX - len(kept)]
+        self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
+        self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
+        proofs = frozenset(binding.bound for binding in kept)
+        return [self._announce(peer, kept) for peer, member in self._members.items() if self._is_due(member, proofs)]
+
+    def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
+        """True if the member gets an announcement now.
+
+        An empty one is repeated until the member has it, or until a lease has passed since the last one that it agreed to.
+        """
+        now, settings = self.local.now(), self.local.settings
+        if member.has_probed or member.proofs not in (None, proofs):
+            return True
+        is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
+        pause_s = settings.renew_s * (settings.quiet_renewals if member.is_sure and not self._moving else 1)
+        return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + pause_s
+
+    def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
+        member, reads_endorsements = self._members[peer], self.local.peer_has(peer, compatibility.ENDORSEMENTS)
+        claims: dict[bytes, ReplicaClaim] = {}
+        for binding in [*kept, *self._moving] if reads_endorsements else kept:
+            claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
+            claims[name_of(binding.bound, claim.endorsements)] = claim
+        is_whole = member.proofs is None or not claims or reads_endorsements != member.reads_endorsements
+        before = frozenset() if is_whole else member.names
+        added = [claims[name] for name in sorted(claims.keys() - before)]
+        holding = Holding(
+            whole=is_whole,
+            added=tuple(claim.bound for claim in added),
+            dropped=tuple(sorted(before - claims.keys())),
+            digest=digest_of(claims),
+            freed=tuple(member.freed),
+            succeeded=tuple(member.succeeded),
+        )
+        if reads_endorsements:
+            moving = tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving)
+            holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added), moving=moving)
+        member.proofs, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
+        member.reads_endorsements = reads_endorsements
+        member.sent_s, member.is_sure, member.has_probed = self.local.now(), False, False
+        return AnnounceHolding(peer, holding, member.sent_s)
+
+    def free(self, leaf: Leaf) -> None:
+        """Tells all members, until they answer, that a replica which runs at most once may be placed again."""
+        for member in self._members.values():
+            member.freed, member.sent_s = [*member.freed, leaf][-HELD_MAX:], NEVER_S
+
+    def note_success(self, leaf: Leaf) -> None:
+        """Tells all members, until they answer, that a replica which runs at most once has succeeded."""
+        for peer in self.local.committee():
+            member = self._members.setdefault(peer, _Member())
+            if leaf not in member.succeeded:
+                member.succeeded, member.sent_s = [*member.succeeded, leaf][-HELD_MAX:], NEVER_S
+
+    def on_probe(self, sender: PeerId) -> None:
+        """Makes the whole list due for a member that probes this node."""
+        if (member := self._members.get(sender)) is not None:
+            member.proofs, member.has_probed = None, True
+
+    def on_heard(self, announcement: AnnounceHolding, answer: HoldingHeard) -> None:
+        """Handles a member's answer to an announcement."""
+        member = self._members.get(announcement.peer)
+        if member is None:
+            return
+        member.freed = [leaf for leaf in member.freed if leaf not in announcement.holding.freed]
+        if not answer.agrees:
+            member.proofs = None
+            return
+        member.succeeded = [leaf for leaf in member.succeeded if leaf not in announcement.holding.succeeded]
+        if self.local.now() >= self.guarded_until_s:
+            self._unbroken_since_s = self.local.now()
+        member.agreed_s = max(member.agreed_s, announcement.sent_s)
+        member.is_sure = member.agreed_s == member.sent_s
+
+    @property
+    def guarded_until_s(self) -> float:
+        """Returns until when so many members count this node as a holder that the others cannot give a key away."""
+        if self.local.epoch is None:
+            return NEVER_S
+        epoch = self.local.epoch.key_epoch
+        agreed_s = sorted(self._members.get(PeerId(peer), _Member()).agreed_s for peer in epoch.committee)
+        return agreed_s[epoch.threshold - 1] + self.local.settings.holder_silent_s
+
+    def guarded_since_s(self, key: ReplicaKey) -> float:
+        """Returns since when, without a break, no other node can have got the replica's keys; infinite if one may now."""
+        if key not in self._since_s or self.local.now() >= self.guarded_until_s:
+            return float("inf")
+        return max(self._since_s[key], self._unbroken_since_s)
