@@ -51,7 +51,8 @@ async def configure(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) 
     ``memo.client`` is the handlers' way to what this node is in charge of, ``memo.everybody`` to all objects; ``memo.folder`` is
     for files that may be lost.
     """
-    memo.client, memo.everybody = ApiClient(config()), ApiClient(config(EVERYBODY_VARIABLE))
+    memo.client = ApiClient(config())
+    memo.everybody = ApiClient(config(EVERYBODY_VARIABLE))
     memo.folder = Path(config().server.removeprefix("unix://")).parent / "git"
     settings.posting.enabled = False
     settings.scanning.disabled = True

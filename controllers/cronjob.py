@@ -82,7 +82,8 @@ class CronJobController:
 
     async def _look(self, key: CronJobName) -> float | None:
         """Does what is due, and returns when to look again."""
-        cronjob, now_s = await self._mine.find(CRONJOBS, key.name, key.namespace), self._now_s()
+        cronjob = await self._mine.find(CRONJOBS, key.name, key.namespace)
+        now_s = self._now_s()
         if cronjob is None:
             self._since_s.pop(key, None)
             return None
@@ -93,14 +94,16 @@ class CronJobController:
         return LOOK_S if due_s is None else min(LOOK_S, due_s - self._now_s())
 
     async def _act(self, key: CronJobName, cronjob: Obj, since_s: float) -> None:
-        runs, now_s = await self._runs(key), self._now_s()
+        runs = await self._runs(key)
+        now_s = self._now_s()
         last_s = _seconds((cronjob.get("status") or {}).get("lastScheduleTime", ""))
         plan = step(cronjob["spec"], runs, since_s=last_s or (0.0 if any(run.due_s for run in runs) else since_s), now_s=now_s)
         for run in plan.remove:
             await self._remove(key, run)
         if plan.begin_s is None:
             return
-        name, following = run_name(key.name, plan.begin_s), next_run_name(key.name, cronjob["spec"], plan.begin_s)
+        name = run_name(key.name, plan.begin_s)
+        following = next_run_name(key.name, cronjob["spec"], plan.begin_s)
         with contextlib.suppress(AlreadyExists):
             await self._everybody.create(WORKLOADS, workload_for(cronjob, name, following), key.namespace)
         log.info("CronJob %s: started %s", key, name)

@@ -79,7 +79,8 @@ class GitSourceController:
 
         Metadata counts too: it raises the generation, which the conditions have to follow.
         """
-        key, metadata = _key_of(source), metadata_of(source)
+        key = _key_of(source)
+        metadata = metadata_of(source)
         counted_fields = ("uid", "deletionTimestamp", "labels", "annotations", "finalizers", "ownerReferences")
         facts = (*(metadata.get(name) or None for name in counted_fields), source.get("spec"))
         if key in self._followed and self._followed[key].facts == facts:
@@ -101,7 +102,8 @@ class GitSourceController:
 
     async def _look(self, key: GitSourceName) -> float | None:
         """Returns when to look again. Errors are not left to the queue, whose log could show credentials."""
-        followed, pause_s = self._followed[key], None
+        followed = self._followed[key]
+        pause_s = None
         try:
             pause_s = await self._sync(key, followed.backoff)
         except Exception as error:  # noqa: BLE001 - logged; the source is followed on
@@ -167,7 +169,8 @@ def _controller(memo: kopf.Memo) -> GitSourceController:
         sources = memo.get("client") or _own_client()
         everybody = memo.get("everybody") or sources
         folder = memo.get("folder") or Path(tempfile.gettempdir()) / f"veil-git-{os.getuid()}"
-        local, servers = paths(os.environ.get("VEIL_GIT_PATHS", "")), hosts(os.environ.get("VEIL_GIT_HOSTS", ""))
+        local = paths(os.environ.get("VEIL_GIT_PATHS", ""))
+        servers = hosts(os.environ.get("VEIL_GIT_HOSTS", ""))
         owns = owned_by(os.environ.get("VEIL_CONTROLLERS_OPERATOR", ""), everybody)
         memo.git_repositories = Repositories(folder, local=local, hosts=servers, owns=owns)
         syncer = Syncer(sources, Cluster(everybody), memo.git_repositories, _now)

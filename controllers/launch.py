@@ -71,7 +71,8 @@ async def _beat(path: Path) -> None:
 
 async def run(heartbeat: Path | None) -> None:
     """Runs until standard input closes or a signal ends kopf."""
-    stop, ready = asyncio.Event(), asyncio.Event()
+    stop = asyncio.Event()
+    ready = asyncio.Event()
     tasks = [asyncio.create_task(_until_stdin_closes(stop)), asyncio.create_task(_take_signals(stop, ready))]
     if heartbeat is not None:
         tasks.append(asyncio.create_task(_beat(heartbeat)))

@@ -84,7 +84,8 @@ class WorkloadController:
 
     def workload_changed(self, obj: Obj, *, gone: bool) -> None:
         """Handles an event of a Workload."""
-        key, metadata = _key_of(obj), metadata_of(obj)
+        key = _key_of(obj)
+        metadata = metadata_of(obj)
         facts = (metadata.get("uid"), metadata.get("generation"), "deletionTimestamp" in metadata, desired_of(obj))
         if gone:
             self._deleted.add(key)
@@ -95,7 +96,9 @@ class WorkloadController:
 
     def instance_changed(self, obj: Obj, *, gone: bool) -> None:
         """Handles an event of an Instance."""
-        key, uid, observed = _owner_of(obj), obj["metadata"].get("uid"), observed_of(obj)
+        key = _owner_of(obj)
+        uid = obj["metadata"].get("uid")
+        observed = observed_of(obj)
         stays_steady = not gone and observed.phase != TERMINATING and uid in self._steady.get(key, ())
         if self._is_news("Instance", obj, (uid, observed), gone) and not stays_steady:
             self.queue.add(key)

@@ -42,7 +42,8 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)
-    sign_ins, caller = backend.sources.sign_ins, backend.caller
+    sign_ins = backend.sources.sign_ins
+    caller = backend.caller
     if sign_ins is not None and not caller.controllers and not isinstance(caller, ReadOnlyAccount):
         SignInRoutes(sign_ins).add_to(app.router)
         TokenRoutes(backend, sign_ins.tokens).add_to(app.router)

@@ -52,7 +52,8 @@ async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: O
     """
     if (wanted := rules_to_record(obj, live, store, now_s)) is None:
         return ()
-    namespace, name = obj["metadata"]["namespace"], rules_name(wanted.kind, wanted.name)
+    namespace = obj["metadata"]["namespace"]
+    name = rules_name(wanted.kind, wanted.name)
     before = store.find(RECORD, namespace, name)
     if wanted.rules or live is not None:  # without a record, another node would renew the rule from its annotations
         store.put(await writer.apply(Admitted.of(as_record(namespace, name, wanted)), before))

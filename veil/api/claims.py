@@ -52,7 +52,8 @@ async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWri
 
     async def write() -> Obj:
         live = store.find(*key)
-        wanted, before = Admitted.of({**new, "status": live["status"]} if live is not None else new), notes_of(live or new)
+        wanted = Admitted.of({**new, "status": live["status"]} if live is not None else new)
+        before = notes_of(live or new)
         notes = replace(before, annotations=before.annotations | annotations) if annotations else None
         return await writer.apply(wanted.with_notes(notes), live)
 

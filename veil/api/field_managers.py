@@ -25,7 +25,8 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
     """Returns the object after ``manager`` applied ``applied``. Raises Rejected: 409 with a cause for each conflict, or 422."""
     earlier = None
     if live and manager == SYNC:
-        live, earlier = without_dropped(live, applied), set[Path]()
+        live = without_dropped(live, applied)
+        earlier = set[Path]()
     elif live and manager == VEIL:
         earlier = ownership.applied_by(live, VEIL) | _applied_by_kubectl(live)
 

@@ -35,7 +35,8 @@ class WithGuests:
         return _joined(stored, self.guest(namespace, name)) if kind == _INSTANCE else stored
 
     def list(self, kind: str, namespace: str | None = None) -> builtins.list[Obj]:
-        stored, guests = self.store.list(kind, namespace), self._guests(kind, namespace)
+        stored = self.store.list(kind, namespace)
+        guests = self._guests(kind, namespace)
         if not guests:
             return stored
         return [obj for key in sorted({*map(_key, stored + guests)}) if (obj := self.find(kind, *key))]
@@ -65,7 +66,8 @@ class WithGuests:
         return self.store.list(GUEST, namespace) if kind == _INSTANCE and self.sees_guests else []
 
     def _joined_event(self, event: WatchEvent) -> WatchEvent:
-        kind, key = event.object["kind"], _key(event.object)
+        kind = event.object["kind"]
+        key = _key(event.object)
         if kind not in (GUEST, _INSTANCE):
             return event
         other = self.store.find(_INSTANCE if kind == GUEST else GUEST, *key)

@@ -21,7 +21,8 @@ def asks_to_orphan(options: Mapping[str, object]) -> bool:
 
 def without_dependents(obj: Obj) -> Obj:
     """Returns ``obj`` as it has to be stored before its deletion, so that no data ends with it. Raises Forbidden."""
-    name, spec = obj["metadata"]["name"], obj.get("spec") or {}
+    name = obj["metadata"]["name"]
+    spec = obj.get("spec") or {}
     if obj["kind"] == "GitSource" and (is_held(spec) or withheld_from(obj)):
         raise Forbidden(
             f"GitSource {name} may remove what was applied from it, so nothing was deleted",

@@ -63,7 +63,8 @@ class ApiServer:
         """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
         caller = Caller(name="users", sees_guests=True)
         bearer = authentication.bearer(token, self._sources.authenticators)
-        app, web_port = application(self._backend(caller), *self._logging_middlewares(caller), bearer), WebPort(context)
+        app = application(self._backend(caller), *self._logging_middlewares(caller), bearer)
+        web_port = WebPort(context)
         web_port.watch(app)
         runner = await self._run(app)
         self._ports.append(web_port)
@@ -141,7 +142,8 @@ class ApiServer:
             )
         self._sockets[path] = None
         try:
-            runner = self._sockets[path] = await self._run(application(backend, *middlewares))
+            runner = await self._run(application(backend, *middlewares))
+            self._sockets[path] = runner
             await web.SockSite(runner, bind_private(path)).start()
         except BaseException:
             del self._sockets[path]

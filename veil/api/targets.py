@@ -76,14 +76,19 @@ def parse_target(raw_path: str) -> RequestTarget:
     """Returns the target of a path such as ``/apis/veil.dev/v1alpha1/namespaces/a/workloads/b``. Raises Rejected (404)."""
     parts = [unquote(part) for part in raw_path.strip("/").split("/")]
     if parts[:1] == ["api"] and len(parts) > 2:
-        group, version, rest = "", parts[1], parts[2:]
+        group = ""
+        version = parts[1]
+        rest = parts[2:]
     elif parts[:1] == ["apis"] and len(parts) > 3:
-        group, version, rest = parts[1], parts[2], parts[3:]
+        group = parts[1]
+        version = parts[2]
+        rest = parts[3:]
     else:
         raise _NO_SUCH_RESOURCE
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 2 and find_kind(group, version, rest[2]):
-        namespace, rest = rest[1], rest[2:]
+        namespace = rest[1]
+        rest = rest[2:]
     kind = find_kind(group, version, rest[0])
     if kind is None or len(rest) > 3 or (namespace and not kind.resource.namespaced):
         raise _NO_SUCH_RESOURCE
@@ -95,7 +100,8 @@ def parse_target(raw_path: str) -> RequestTarget:
 
 def _subresources(kind: Kind) -> tuple[str, ...]:
     """Returns the subresources of a kind, other than ``status``."""
-    logs, audits = (("log", *SESSION_SUBRESOURCES) if kind.logs else ()), (AUDITS if kind.audits else ())
+    logs = ("log", *SESSION_SUBRESOURCES) if kind.logs else ()
+    audits = AUDITS if kind.audits else ()
     actions = ("drain",) * kind.drains + ("evict",) * kind.evicts
     actions += (EVICTION, ephemeral.SUBRESOURCE) * kind.restarts
     return logs + actions + ("preview",) * kind.previews + ("scale",) * kind.scales + audits
@@ -103,7 +109,8 @@ def _subresources(kind: Kind) -> tuple[str, ...]:
 
 def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
     """Returns the options in ``query``. Raises InvalidInput for options that are not Kubernetes'."""
-    dry_run, validation = query.get("dryRun", ""), _VALIDATIONS.get(query.get("fieldValidation") or "Strict")
+    dry_run = query.get("dryRun", "")
+    validation = _VALIDATIONS.get(query.get("fieldValidation") or "Strict")
     if dry_run not in ("", "All"):
         raise InvalidInput(f"dryRun: {dry_run!r}: the only value is All")
     if validation is None:
@@ -111,10 +118,12 @@ def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
     manager = query.get("fieldManager") or user_agent.split("/", 1)[0]
     if len(manager) > MANAGER_MAX_CHARS or not manager.isprintable():
         raise InvalidInput("fieldManager: must be printable and at most MANAGER_MAX_CHARS=128 long")
-    force, written_as = is_true(query.get("force", "")), query.get("writtenAs", "")
+    force = is_true(query.get("force", ""))
+    written_as = query.get("writtenAs", "")
     if written_as and written_as not in WORKLOAD_FORMS:
         raise InvalidInput(f"writtenAs: {written_as!r}: one of {', '.join(WORKLOAD_FORMS)}")
-    shows_public, names = is_true(query.get("showPublic", "")), query.get("assumedNames", "")
+    shows_public = is_true(query.get("showPublic", ""))
+    names = query.get("assumedNames", "")
     if shows_public and not dry_run:
         raise InvalidInput("showPublic: needs dryRun=All")
     if names and not (shows_public and names in ("Hidden", "Public")):

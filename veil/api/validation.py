@@ -58,7 +58,8 @@ def admissible(
     clean = _manifest_of(new)
     if validation != "Strict":
         clean, warnings = _without_unknown(_located(clean, form), validation)
-    checked, record = validate(_located(clean, form), kinds=(new["kind"],)), record_of(new)
+    checked = validate(_located(clean, form), kinds=(new["kind"],))
+    record = record_of(new)
     path_remarks = [*remarks(checked), *remarks_on_groups(checked)]
     warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in path_remarks)
     warnings += _check_unhonoured({**new, **checked, "metadata": new["metadata"] | checked["metadata"]}, live, written_at)
@@ -73,7 +74,8 @@ def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple
     """
     if _written_metadata(new) == _written_metadata(live):
         return ()
-    (errors, warnings), (known_errors, known_warnings) = _judged(new, form), _judged(live, form)
+    (errors, warnings) = _judged(new, form)
+    (known_errors, known_warnings) = _judged(live, form)
     if errors := [error for error in errors if error not in known_errors]:
         raise ManifestInvalid(errors)
     return tuple(text for text in warnings if text not in known_warnings) + _check_unhonoured(
@@ -110,7 +112,8 @@ def check_crowding(new: Obj, live: Obj | None, written_at: Callable[[Path], Path
 
     Raises ManifestInvalid for a contradiction that ``live`` does not have already.
     """
-    present, stored = crowdings(new), {crowding.cause for crowding in crowdings(live or {})}
+    present = crowdings(new)
+    stored = {crowding.cause for crowding in crowdings(live or {})}
     added = [crowding for crowding in present if crowding.cause not in stored]
     if added and not (live is None and is_run(new)):
         raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message, _ in added])
@@ -149,7 +152,8 @@ def without_unwritable_preferences(
         if paths:
             writer.check(admitted, live)
     except ManifestInvalid as refused:
-        admitted, reason = Admitted.of(rest), f"{refused.errors[0].message}: {refused.hint}"
+        admitted = Admitted.of(rest)
+        reason = f"{refused.errors[0].message}: {refused.hint}"
         return {**rest, "spec": admitted.spec}, admitted, tuple(f"{path_text(path)} is ignored: {reason}" for path in paths)
     return new, admitted, ()
 
@@ -193,7 +197,8 @@ def _require_readable(new: Obj, live: Obj | None) -> None:
 
 def _with_counted_replicas(new: Obj, live: Obj | None) -> Obj:
     """Keeps the stored number of replicas where a home node sets it: for a task pool, and with ``everyNode``."""
-    spec, before = new.get("spec"), (live or {}).get("spec") or {}
+    spec = new.get("spec")
+    before = (live or {}).get("spec") or {}
     if live is None or not isinstance(spec, dict) or new["kind"] != "Workload":
         return new
     is_counted = is_pool(live) or (spec.get("everyNode") is True and before.get("everyNode"))
@@ -210,7 +215,8 @@ def _manifest_of(obj: Obj) -> Obj:
 
 def _judged(obj: Obj, form: KubernetesForm | None) -> tuple[list[FieldError], list[str]]:
     """Returns the errors of an object, and the warnings if it has none."""
-    written_at, clean = form.written_at if form else as_is, _manifest_of(obj)
+    written_at = form.written_at if form else as_is
+    clean = _manifest_of(obj)
     if "spec" in withheld_from(obj):
         clean["spec"] = _STAND_INS.get(obj["kind"], {})
     try:
@@ -231,7 +237,8 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
     def drops(path: Path, is_known: bool) -> bool:
         if is_known and not ("template" in path and POD_RULES not in path and once_field(path) and not is_once(located.value)):
             return False
-        fate, where = fate_of(located, path), path_text(located.written_at(path))
+        fate = fate_of(located, path)
+        where = path_text(located.written_at(path))
         if fate is None:
             warnings.extend([f'unknown field "{where}"'] if validation == "Warn" else [])
         elif fate.treatment in (Treatment.IGNORED, Treatment.UNSUPPORTED):

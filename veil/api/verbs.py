@@ -127,7 +127,9 @@ class Verbs:
         """Returns the Instance that is meant, by any of its names, if ``caller`` sees it as a guest."""
         if target.kind.stored != "Instance":
             return None
-        objects, namespace, name = self.objects_for(caller), target.namespace, target.name
+        objects = self.objects_for(caller)
+        namespace = target.namespace
+        name = target.name
         if target.kind == POD and not objects.guest(namespace, name):
             pod_instance = self.instance_of(target) or pod_names.find_instance(self._store, namespace, name, GUEST)
             name = pod_instance["metadata"]["name"] if pod_instance else name
@@ -152,7 +154,8 @@ class Verbs:
 
     def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
         """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
-        match, kind = self.matcher(caller, target, query), target.kind
+        match = self.matcher(caller, target, query)
+        kind = target.kind
         stored_objects = self.objects_for(caller).list(kind.stored, target.namespace or None)
         items = [self.listed(caller, kind, obj, query) for obj in stored_objects if match(obj)]
         if kind == POD:
@@ -179,7 +182,8 @@ class Verbs:
 
     def single_pod_matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Returns a test of whether the Workload of a single Pod without an Instance belongs to a watch of pods."""
-        is_meant, match = selector(namespace=target.namespace, name=target.name), _selector_in(query)
+        is_meant = selector(namespace=target.namespace, name=target.name)
+        match = _selector_in(query)
         return lambda obj: is_meant(obj) and caller.visible(obj) and match(served(caller, BARE_POD, obj, self._store))
 
     def listed(self, caller: Caller, kind: Kind, obj: Obj, query: Mapping[str, str]) -> Obj:
@@ -196,7 +200,8 @@ class Verbs:
 
         Fields are matched against the object as it is served. For a view, labels are too.
         """
-        labels, fields = query.get("labelSelector", ""), as_served(target.kind, query.get("fieldSelector", ""))
+        labels = query.get("labelSelector", "")
+        fields = as_served(target.kind, query.get("fieldSelector", ""))
         check_fields(target.kind, fields)
         match_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
 
@@ -264,7 +269,8 @@ class Verbs:
         return await retry_if_overtaken(partial(self._update, caller, target, body, options))
 
     async def _update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
-        live, options = self._live(caller, target), replace(options, compares=_has_precondition(body))
+        live = self._live(caller, target)
+        options = replace(options, compares=_has_precondition(body))
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
         return await self._replace(caller, target, live, _object(target.kind, stored(target.kind, body)), options)
@@ -274,7 +280,8 @@ class Verbs:
         return await retry_if_overtaken(partial(self._patch, caller, target, form, change, options))
 
     async def _patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
-        kind, options = target.kind, replace(options, compares=_has_precondition(change))
+        kind = target.kind
+        options = replace(options, compares=_has_precondition(change))
         if form == APPLY:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
@@ -338,7 +345,8 @@ class Verbs:
         return await retry_if_overtaken(partial(self._delete, caller, target, options, preconditions))
 
     async def _delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
-        kind, live = target.kind, self.deletable(caller, target, preconditions)
+        kind = target.kind
+        live = self.deletable(caller, target, preconditions)
         if is_unshared(live):
             return live if options.dry_run else self._remove(kind, live)
         if is_other_kind(live, options.written_as):
@@ -361,7 +369,8 @@ class Verbs:
         return await self._end(kind, live)
 
     async def _end(self, kind: Kind, live: Obj) -> Obj:
-        namespace, name = live["metadata"].get("namespace", ""), live["metadata"]["name"]
+        namespace = live["metadata"].get("namespace", "")
+        name = live["metadata"]["name"]
         if kind.anchored and not await self._writer.delete(live):
             waiting = self._store.find(kind.stored, namespace, name)
             if waiting is not None and is_waiting(waiting):
@@ -385,7 +394,8 @@ class Verbs:
     async def _replace(
         self, caller: Caller, target: RequestTarget, live: Obj, new: Obj, options: Options, *, applies: bool = False
     ) -> Written:
-        kind, status_only = target.kind, target.subresource == "status"
+        kind = target.kind
+        status_only = target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
         _require_kind(live, options)
         new = without_empty_context(without_uid_labels(new, live), live) if kind.stored == "Workload" else new
@@ -466,7 +476,8 @@ class Verbs:
             new = with_finalizer(new)
         rules = {"as_kubernetes": bool(options.written_as or written_as(kind)), "are_known": self._writer.has(POD_RULES)}
         new = new if status_only else with_pod_rules(new, live, **rules)
-        asked, new = new, autoscaled.with_count(new, live, self._store) if kind.scales else new
+        asked = new
+        new = autoscaled.with_count(new, live, self._store) if kind.scales else new
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None
@@ -577,7 +588,8 @@ class Verbs:
 
     def _with_name(self, target: RequestTarget, obj: Obj) -> Obj:
         """Returns ``obj`` with its name (made from generateName when it has none) and the namespace of the path."""
-        kind, metadata = target.kind, dict(obj["metadata"])
+        kind = target.kind
+        metadata = dict(obj["metadata"])
         if kind.resource.namespaced:
             if not target.namespace:
                 raise Rejected(405, "MethodNotAllowed", "create needs a namespace in the path")
@@ -647,7 +659,12 @@ def patched(form: str, obj: Obj, change: object, *, strategic: bool = False) -> 
 
 def _object(kind: Kind, obj: Obj) -> Obj:
     """Returns ``obj`` with its apiVersion, kind and metadata, after the checks that all kinds share. Raises InvalidInput."""
-    expected, name = (API_VERSION, kind.stored) if kind.anchored else (kind.resource.api_version, kind.resource.kind)
+    if kind.anchored:
+        expected = API_VERSION
+        name = kind.stored
+    else:
+        expected = kind.resource.api_version
+        name = kind.resource.kind
     for key, value in (("apiVersion", expected), ("kind", name)):
         if obj.get(key, value) != value:
             raise InvalidInput(f"the {key} in the data ({obj[key]}) does not match the expected ({value})")
@@ -682,7 +699,8 @@ def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options,
 def _require_kind(live: Obj | None, options: Options) -> None:
     """Raises AlreadyExists if the write would replace an object of another kind than its author wrote."""
     if live is not None and is_other_kind(live, options.written_as):
-        kind, name = kind_of(live), live["metadata"]["name"]
+        kind = kind_of(live)
+        name = live["metadata"]["name"]
         raise AlreadyExists(
             f'{options.written_as} "{name}" cannot be applied: a {kind} has that name, and all kinds that are Workloads share '
             "their names",

@@ -150,7 +150,8 @@ class Watch:
 
     def _event(self, event: WatchEvent, is_news: IsNews | None) -> bytes:
         """Returns the lines of an event. An object that stops matching is sent as deleted, and one that starts to as added."""
-        key, obj = _key(event.object), event.object
+        key = _key(event.object)
+        obj = event.object
         if self._held and obj["kind"] == "Workload":
             return _line(*change) if (change := self._held.change(event)) else b""
         if key not in self._seen and not self._concerned(obj):
@@ -179,7 +180,8 @@ class Watch:
 
     def _as_sent(self, obj: Obj) -> Obj:
         """Returns what is sent of an existing object, and remembers it if it is sent under another name."""
-        served, key = self._show(obj), _key(obj)
+        served = self._show(obj)
+        key = _key(obj)
         self._renamed.pop(key, None)
         if (name := _name_in(served)) != key[1]:
             self._renamed[key] = name, served

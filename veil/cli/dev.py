@@ -85,7 +85,8 @@ def up(
         raise click.UsageError("--founded always makes production keys: leave out --parameters.")
     keys = plan_for(nodes, parameters) if parameters and not founded else None
     plan = DevPlan(nodes=nodes, runtime=runtime, capture=capture, uses_anvil=chain == "anvil" or not founded, keys=keys)
-    layout, steps = Layout(directory.expanduser().resolve()), Steps()
+    layout = Layout(directory.expanduser().resolve())
+    steps = Steps()
     if replace and layout.record.exists():
         check_machine(runtime, uses_anvil=plan.uses_anvil)
         check_memory(nodes, replaced=layout.load())

@@ -105,7 +105,8 @@ def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, ti
     from veil.client.kinds import GITSOURCES
     from veil.errors import Conflict
 
-    where, timeout_s = connection.namespace(namespace), parse_duration(timeout)
+    where = connection.namespace(namespace)
+    timeout_s = parse_duration(timeout)
     with connection.client() as client:
         source = client.get(GITSOURCES, name, where)
         if (source.get("spec") or {}).get("suspend"):
@@ -175,7 +176,8 @@ def _waiting_commit(source: dict[str, Any]) -> str:
     """
     from veil.errors import Conflict
 
-    name, ready = source["metadata"]["name"], find_condition(source, "Ready")
+    name = source["metadata"]["name"]
+    ready = find_condition(source, "Ready")
     commit = (source.get("status") or {}).get("lastAttemptedCommit")
     if ready.get("reason") not in NEED_CONFIRMATION or not commit:
         raise Conflict(f"no commit of {name} waits for confirmation", hint=f"`veil gitops reconcile {name}` says what it finds")
@@ -189,7 +191,8 @@ def _wait_until_handled(
     from veil.client.kinds import GITSOURCES
     from veil.errors import DeadlineExceeded, NotFound
 
-    name, since = source["metadata"]["name"], source["metadata"]["resourceVersion"]
+    name = source["metadata"]["name"]
+    since = source["metadata"]["resourceVersion"]
     changes = client.watch(GITSOURCES, namespace, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s)
     try:
         while True:
@@ -207,8 +210,11 @@ def _wait_until_handled(
 def _row(source: dict[str, Any]) -> list[Any]:
     from veil.api.kubernetes.tables import age
 
-    spec, status, ready = source.get("spec") or {}, source.get("status") or {}, find_condition(source, "Ready")
-    last_sync, is_suspended = status.get("lastSyncTime"), spec.get("suspend") and not source["metadata"].get("deletionTimestamp")
+    spec = source.get("spec") or {}
+    status = source.get("status") or {}
+    ready = find_condition(source, "Ready")
+    last_sync = status.get("lastSyncTime")
+    is_suspended = spec.get("suspend") and not source["metadata"].get("deletionTimestamp")
     return [
         source["metadata"]["name"],
         ", ".join(map(str, (spec.get("ref") or {}).values())),

@@ -12,7 +12,8 @@ def warn_of_notice(projection: "Projection", policy: bytes) -> None:
     """Warns if ``policy``, which is about to be set, has to wait."""
     from veil.model.store.weakening import notice_s, weakened
 
-    waits_s, weaker = notice_s(projection.policy()), weakened(projection.policy(), policy)
+    waits_s = notice_s(projection.policy())
+    weaker = weakened(projection.policy(), policy)
     if waits_s and weaker and projection.epochs():
         when = f"after a notice of {waits_s / 3600:g} hours, and warn their operators"
         click.echo(f"warning: this weakens {', '.join(weaker)}: nodes apply that {when}", err=True)

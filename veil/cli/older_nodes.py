@@ -20,7 +20,8 @@ def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
     from veil.model.wire import compatibility
     from veil.model.wire.compatibility import release_of
 
-    version, since = str(client.version()["gitVersion"]).rpartition("+veil-")[2], compatibility.PLACEMENT_RULES.version
+    version = str(client.version()["gitVersion"]).rpartition("+veil-")[2]
+    since = compatibility.PLACEMENT_RULES.version
     if compatibility.PLACEMENT_RULES.is_in(release_of(version)):
         return obj
     remedy = f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated"

@@ -55,5 +55,6 @@ def _describe(verb: Any, build: Callable[..., Call]) -> None:
     signature = inspect.signature(verb)
     parameters = [signature.parameters["self"], *inspect.signature(build).parameters.values()]
     verb.__signature__ = signature.replace(parameters=parameters)
-    verb.__name__ = verb.__qualname__ = build.__name__
+    verb.__name__ = build.__name__
+    verb.__qualname__ = verb.__name__
     verb.__doc__ = build.__doc__

@@ -32,7 +32,8 @@ def fingerprint_of(authority: str) -> str:
 def claimed_authority(server: str) -> str:
     """Returns the one certificate that ``server`` calls its authority. Raises ConfigInvalid, NodeUnavailable."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     try:
         with closing(TlsConnection(server.removeprefix("https://"), context, REQUEST_TIMEOUT_S, None)) as connection:
             connection.request("GET", sign_in.ABOUT)

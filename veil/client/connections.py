@@ -54,7 +54,8 @@ class Life:
             try:
                 ask()
             except Exception as error:
-                self._missed, self._missed_s = error, time.monotonic()
+                self._missed = error
+                self._missed_s = time.monotonic()
                 raise
             self.seen()
 

@@ -57,7 +57,8 @@ class CredentialPlugin:
         self._cluster = cluster
         self._clock = clock
         self._running = Lock()
-        self._token, self._until_s = "", float("-inf")
+        self._token = ""
+        self._until_s = float("-inf")
 
     def entry(self) -> Obj:
         """Returns the entry for a kubeconfig in any folder."""
@@ -69,7 +70,8 @@ class CredentialPlugin:
             if self._clock.now_s() >= self._until_s:
                 status = self._run()
                 ends = status.expiration_timestamp
-                self._token, self._until_s = status.token, ends.timestamp() - RENEW_BEFORE_S if ends else float("inf")
+                self._token = status.token
+                self._until_s = ends.timestamp() - RENEW_BEFORE_S if ends else float("inf")
             return self._token
 
     def _run(self) -> _Status:

@@ -16,7 +16,10 @@ from veil.client.kubeconfig import KubeConfig
 from veil.errors import NodeUnavailable
 
 PROTOCOL = "v5.channel.k8s.io"
-STDIN, ERROR, RESIZE, CLOSE = 0, 3, 4, 255
+STDIN = 0
+ERROR = 3
+RESIZE = 4
+CLOSE = 255
 
 
 class Channels:
@@ -41,7 +44,8 @@ class Channels:
         async for message in self._socket:
             if message.type is not aiohttp.WSMsgType.BINARY or not message.data:
                 continue
-            channel, data = message.data[0], message.data[1:]
+            channel = message.data[0]
+            data = message.data[1:]
             if channel == ERROR:
                 self.exit_code = _exit_code(data)
             else:

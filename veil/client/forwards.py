@@ -11,7 +11,8 @@ from veil.client.kinds import INSTANCES
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ContainerFailed
 
-DATA, ERROR = 0, 1
+DATA = 0
+ERROR = 1
 PIECE_BYTES = 32 * 1024
 
 
@@ -27,7 +28,8 @@ async def forward(
             async for message in socket:
                 if message.type is not aiohttp.WSMsgType.BINARY or not message.data:
                     continue
-                channel, data = message.data[0], message.data[1:]
+                channel = message.data[0]
+                data = message.data[1:]
                 if channel not in begun:  # each channel begins with the port's number
                     begun.add(channel)
                 elif channel == ERROR:

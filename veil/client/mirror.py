@@ -80,7 +80,8 @@ class Mirror:
 
     async def _list(self) -> str:
         found = await self._source.list(self._resource, labels=self._labels)
-        before, self._objects = self._objects, {obj["metadata"][self._key]: obj for obj in found["items"]}
+        before = self._objects
+        self._objects = {obj["metadata"][self._key]: obj for obj in found["items"]}
         for name, obj in (before | self._objects).items():
             if before.get(name) != self._objects.get(name):
                 self._tell(obj)
@@ -105,7 +106,9 @@ class Mirror:
             on_change(obj)
 
     def _set_state(self, problem: VeilError | None) -> None:
-        was_current, self.is_current, self.problem = self.is_current, problem is None, problem
+        was_current = self.is_current
+        self.is_current = problem is None
+        self.problem = problem
         if was_current != self.is_current:
             for on_state in self._on_state:
                 on_state()

@@ -26,7 +26,8 @@ def revision_kinds(live: Obj) -> list[Resource]:
 
 def revisions_in(live: Obj, listed: Mapping[Resource, Sequence[Obj]]) -> dict[int, Obj]:
     """Returns the templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
-    name, uid = live["metadata"]["name"], live["metadata"]["uid"]
+    name = live["metadata"]["name"]
+    uid = live["metadata"]["uid"]
 
     def own(kind: Resource) -> list[Obj]:
         return [item for item in listed.get(kind, ()) if item["metadata"]["ownerReferences"][0]["uid"] == uid]

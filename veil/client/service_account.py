@@ -12,8 +12,10 @@ ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 def pod_config(environment: Mapping[str, str] = os.environ, account: Path = ACCOUNT) -> KubeConfig | None:
     """Returns how this pod reaches its API server; None outside of a pod that has a service account."""
     try:
-        host, port = environment["KUBERNETES_SERVICE_HOST"], environment["KUBERNETES_SERVICE_PORT"]
-        ca_pem, namespace = (account / "ca.crt").read_text(), (account / "namespace").read_text().strip()
+        host = environment["KUBERNETES_SERVICE_HOST"]
+        port = environment["KUBERNETES_SERVICE_PORT"]
+        ca_pem = (account / "ca.crt").read_text()
+        namespace = (account / "namespace").read_text().strip()
     except (KeyError, OSError):
         return None
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"

@@ -14,7 +14,8 @@ SESSION_PREFIX = "veil-session-"
 PROGRAM_PREFIX = "veil-token-"
 """Scanners for secrets can look for these."""
 
-PENDING, SLOW_DOWN = "authorization_pending", "slow_down"
+PENDING = "authorization_pending"
+SLOW_DOWN = "slow_down"
 
 WORD_MAX_CHARS = 8192
 

@@ -68,7 +68,8 @@ class AllowedImages:
             log.warning("the list of allowed images %s does not match the root in the registry", wanted.images.hex()[:16])
             return
         await self._mesh.put(content)
-        self._root, self._manifests = wanted.root, frozenset(image_list.manifests)
+        self._root = wanted.root
+        self._manifests = frozenset(image_list.manifests)
         log.info("%d images are allowed", len(self._manifests))
 
     @property

@@ -151,7 +151,8 @@ class ChainFollower:
         """Notes the arrival of a new block, and ignores other changes of the projection."""
         if (tip := self._projection.tip()) == self._tip:
             return
-        self._tip, self.error = tip, None
+        self._tip = tip
+        self.error = None
         self._last_block_s = self._clock.monotonic_s()
         if tip is not None:
             metrics.APPLIED_BLOCK.set(tip.timestamp_s)

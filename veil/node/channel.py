@@ -179,7 +179,8 @@ class ChannelSwitch:
             self._follow_standstill(self._channel)
 
     def _follow_standstill(self, channel: Channel) -> None:
-        has_ended, self._was_standing = self._was_standing and not channel.stands(), channel.stands()
+        has_ended = self._was_standing and not channel.stands()
+        self._was_standing = channel.stands()
         if self._was_standing:
             self._was_cut_off = self._was_cut_off or not channel.hears_majority()
         elif not has_ended and self._is_current:
@@ -233,7 +234,8 @@ class ChannelSwitch:
         channel.ledgers.withdraw()
         channel.catching_up.has_ledgers.set()  # writes may wait for it
         self._ending.start(self._close(channel, self._tasks), name="close the channel")
-        self._tasks, self._fetching = TaskSet(), None
+        self._tasks = TaskSet()
+        self._fetching = None
 
     async def _close(self, channel: Channel, tasks: TaskSet) -> None:
         await tasks.close()

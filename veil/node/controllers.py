@@ -94,7 +94,8 @@ class ControllersChild:
         while self._is_needed is not None and not self._is_needed():  # noqa: ASYNC110 - it depends on terms and on other nodes too
             await asyncio.sleep(NEEDED_LOOK_S)
         self.is_unneeded = False
-        backoff, loop = Backoff(RESTART_FIRST_S, RESTART_MAX_S), asyncio.get_running_loop()
+        backoff = Backoff(RESTART_FIRST_S, RESTART_MAX_S)
+        loop = asyncio.get_running_loop()
         while True:
             began_s = loop.time()
             try:
@@ -109,7 +110,7 @@ class ControllersChild:
 
     async def _run_once(self) -> int:
         with self._log_file.open("ab") as output:
-            self._process = process = await subprocesses.start(
+            process = await subprocesses.start(
                 sys.executable,
                 str(launcher_path()),
                 "--socket",
@@ -122,6 +123,7 @@ class ControllersChild:
                 stderr=output,
                 start_new_session=True,
             )
+            self._process = process
         try:
             return await process.wait()
         finally:

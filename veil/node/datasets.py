@@ -57,7 +57,8 @@ class NodeDatasets:
 
     async def sync(self) -> bool:
         """Reads the rules again. True if the agent has to look at the Instances with datasets."""
-        is_changed, before = await self._site.sync(), self._obstacles
+        is_changed = await self._site.sync()
+        before = self._obstacles
         self._obstacles = {name: self._obstacle(terms.dataset) for name, terms in self._site.terms.items()}
         return is_changed or self._obstacles != before
 

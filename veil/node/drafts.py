@@ -38,7 +38,8 @@ class PolicyDrafts:
             await try_call(self._chain.endpoints, self._chain.registry, call, sender=signer)
         if encoded_list:
             await self._mesh.put(encoded_list)
-        to_make, chain_id = CallToMake(self._chain.registry, call, 0), self._chain.chain_id
+        to_make = CallToMake(self._chain.registry, call, 0)
+        chain_id = self._chain.chain_id
         return {
             "kind": "PolicyDraft",
             "apiVersion": API_VERSION,

@@ -196,7 +196,8 @@ class Draining:
         is_asked = status == "Cordoned" and self._clock.monotonic_s() - self._asked_s <= ASKED_S
         is_emptied = is_asked or (self._off_duty and status in ("Active", "Cordoned"))
         to_leave = {binding.key: binding for binding in self._bindings_to_leave()} if is_emptied or self.under_notice else {}
-        movable, with_data = set(), set()
+        movable = set()
+        with_data = set()
         for key, binding in to_leave.items():
             if binding.state != "bound":
                 continue

@@ -52,7 +52,9 @@ SOON_S = 0.5
 INCOMPLETE_S = 30.0
 """How soon a loop that removes data tries again after it has found the view incomplete."""
 
-STATUS_REST_S, SERVICES_REST_S, APPENDS_REST_S = 0.1, 0.2, 0.25
+STATUS_REST_S = 0.1
+SERVICES_REST_S = 0.2
+APPENDS_REST_S = 0.25
 """These loops are woken many times while replicas start, and no start waits for them."""
 
 
@@ -74,8 +76,11 @@ class Duties:
 
         :mod:`veil.node.waking` says what wakes those that a :class:`Duty` names.
         """
-        parts, once_caught_up = self._parts, partial(Periodic, needs_chain=True)
-        protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
+        parts = self._parts
+        once_caught_up = partial(Periodic, needs_chain=True)
+        protocols = parts.protocols
+        upkeep = parts.upkeep
+        hosting = parts.work.hosting
         quiet_renewals = parts.work.placement.local.settings.quiet_renewals
         table = [
             Periodic(Duty.OBJECTS, parts.state.reader.sync, POLL_S),
@@ -161,7 +166,8 @@ class Duties:
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
-        base, capacity = self._parts.base, self._parts.work.hosting.capacity
+        base = self._parts.base
+        capacity = self._parts.work.hosting.capacity
         off_duty = not is_within(base.settings.hours, base.clock.now_s())
         if off_duty != capacity.off_duty:
             log.info(
@@ -201,14 +207,18 @@ class Duties:
                 self._parts.later_parts.wake(Duty.DEMANDS)
 
     async def _sync_agent(self) -> None:
-        base, state, placement = self._parts.base, self._parts.state, self._parts.work.placement
-        peer, caught_up = base.identity.peer_id, state.follower.caught_up
+        base = self._parts.base
+        state = self._parts.state
+        placement = self._parts.work.placement
+        peer = base.identity.peer_id
+        caught_up = state.follower.caught_up
         if caught_up and peer not in state.projection.members():
             placement.give_up()
         if caught_up:
             placement.end_outlived()
             placement.end_unlisted()
-        bindings, repeats = placement.bindings(), placement.settle_repeats()
+        bindings = placement.bindings()
+        repeats = placement.settle_repeats()
         desired = desired_instances(
             [binding for binding in bindings if binding.key not in repeats],
             state.projection,
@@ -226,11 +236,13 @@ class Duties:
         (hosting.slots or hosting.agent).set_desired(desired, ended, grace=grace)
 
     async def _sync_placement(self) -> None:
-        store, placement = self._parts.state.store, self._parts.work.placement
+        store = self._parts.state.store
+        placement = self._parts.work.placement
         placement.set_wanted(wanted_replicas(store, placement.coordinates), ending_replicas(store, placement.coordinates))
 
     async def _drop_foreign(self) -> None:
-        state, coordinates = self._parts.state, self._parts.work.placement.coordinates
+        state = self._parts.state
+        coordinates = self._parts.work.placement.coordinates
         drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
         state.reports.drop_unheard(coordinates, state.viewpoint.is_home, self._parts.protocols.viewing.lists)
         state.reports.former_holders.review()

@@ -60,7 +60,8 @@ class Guests:
 
     def admission(self) -> object:
         """Returns a value that changes whenever a refused workload may be admitted, so that waiting replicas hear of it."""
-        terms, now_s = self.lending.terms, int(self.clock.now_s())
+        terms = self.lending.terms
+        now_s = int(self.clock.now_s())
         return terms, self.is_open(), {name for name, stay in self.book.stays.items() if stay.is_ending(terms, now_s)}
 
     def stay_name(self, workload: ObjectId) -> str:

@@ -73,7 +73,8 @@ class _TextPace:
     """Paces one text of one logger."""
 
     def __init__(self) -> None:
-        self.shown_s = self.seen_s = float("-inf")
+        self.shown_s = float("-inf")
+        self.seen_s = float("-inf")
         self.pause_s = AGAIN_S
 
     def may_repeat(self, now_s: float) -> bool:
@@ -115,7 +116,8 @@ class FloodFilter(logging.Filter):
         self._places = BoundedDict[tuple[str, int], _StatementPace](REMEMBERED)
 
     def filter(self, record: logging.LogRecord) -> bool:
-        now_s, text = self._clock(), (record.name, record.getMessage())
+        now_s = self._clock()
+        text = (record.name, record.getMessage())
         place = self._places.setdefault((record.pathname, record.lineno), _StatementPace(now_s))
         self._places.move_to_end((record.pathname, record.lineno))
         is_news = self._texts.setdefault(text, _TextPace()).may_repeat(now_s)
@@ -124,6 +126,7 @@ class FloodFilter(logging.Filter):
             place.left_out += 1
             return False
         if place.left_out:
-            record.msg, record.args = f"{text[1]} (and {place.left_out} lines like this one)", ()
+            record.msg = f"{text[1]} (and {place.left_out} lines like this one)"
+            record.args = ()
             place.left_out = 0
         return True

@@ -138,7 +138,8 @@ class Membership:
         """Sends the node's presence to the members if it has changed. Unlike :meth:`sync`, it never waits for the chain."""
         dialled = cast(Dialled, judge_reachability(self._mesh.reach(), peer_id_text).reason)
         agrees = PresenceOfOneWhoAgrees(version=__version__, dialled=dialled, agreed=self._agreed())
-        epoch, stands_aside = self._abstains(), self._stands_aside()
+        epoch = self._abstains()
+        stands_aside = self._stands_aside()
         form = PresenceOfOneWhoStandsAside if stands_aside else PresenceOfOneWhoAbstains
         presence = encode(form(**structs.asdict(agrees), abstains=epoch) if epoch or stands_aside else agrees)
         if presence != self._presence:

@@ -80,7 +80,8 @@ async def _assemble(base: Foundation, stop: asyncio.Event, words: Callable[[], O
 
 
 async def _join_mesh(parts: NodeParts) -> None:
-    settings, mesh = parts.base.settings, parts.state.mesh
+    settings = parts.base.settings
+    mesh = parts.state.mesh
     if settings.otlp_endpoint:
         traces.begin(settings.otlp_endpoint, settings.name)
     await mesh.start()
@@ -90,7 +91,8 @@ async def _join_mesh(parts: NodeParts) -> None:
 
 async def _listen(parts: NodeParts) -> None:
     """Opens the API's listeners, the ceremony's socket and the console."""
-    endpoint, api = parts.base.endpoint, parts.listeners.api
+    endpoint = parts.base.endpoint
+    api = parts.listeners.api
     context = endpoint.tls.context()
     parts.health.conditions.begin()
     await api.listen_unix(endpoint.socket)
@@ -103,7 +105,8 @@ async def _listen(parts: NodeParts) -> None:
 
 async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
     """Listens, and returns the port. Only the port of the last start may be replaced if it is taken. Raises ConfigInvalid."""
-    endpoint, api = parts.base.endpoint, parts.listeners.api
+    endpoint = parts.base.endpoint
+    api = parts.listeners.api
     wanted = endpoint.wanted_port()
     try:
         return await api.listen_tls(endpoint.host, wanted, context, endpoint.token())
@@ -116,7 +119,9 @@ async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
 
 async def _start_work(parts: NodeParts, duties: Duties) -> None:
     """Subscribes to changes, then starts placement and the agent. A node outside its hours makes no offer at any time."""
-    placement, channel, wake = parts.work.placement, parts.upkeep.channel, parts.later_parts.wake
+    placement = parts.work.placement
+    channel = parts.upkeep.channel
+    wake = parts.later_parts.wake
 
     def on_coordination_change() -> None:
         parts.listeners.api.reset_watches()
@@ -151,7 +156,8 @@ async def _follow_chain(parts: NodeParts) -> None:
 
 
 async def _watch_standstills(parts: NodeParts) -> None:
-    base, state = parts.base, parts.state
+    base = parts.base
+    state = parts.state
 
     def on_change() -> None:
         parts.upkeep.channel.follow_policy()

@@ -136,7 +136,8 @@ async def leave_room(
     With a ``share``, guests are limited to it, and the weight is fixed. ``notice`` is true while a guest has been told to leave.
     Returns the names of the limits that the kernel does not hold afterwards.
     """
-    whole, machine_milli = _limits_of_all(settings, own_bytes), measure_machine(settings.directory).cpu_milli
+    whole = _limits_of_all(settings, own_bytes)
+    machine_milli = measure_machine(settings.directory).cpu_milli
     lent = None
     if share is not None:
         pids = whole.pids * PIDS_LENT_PERCENT // 100
@@ -203,7 +204,8 @@ def make_services(settings: NodeSettings, on_served: Callable[[], object]) -> Ca
     """
     if settings.runtime != "containerd":
         return None
-    address, cgroup = str(gateway_of(settings.network_subnet)), f"{settings.cgroup_parent}/services"
+    address = str(gateway_of(settings.network_subnet))
+    cgroup = f"{settings.cgroup_parent}/services"
     return CarrierSupervisor(
         settings.directory,
         address=address,

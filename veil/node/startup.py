@@ -36,7 +36,8 @@ KNOWN_CHAIN = "known-chain"
 
 async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
     """Starts the chain's client, or has it assume the known chain. Returns False if ``stop`` was set. Raises ConfigInvalid."""
-    path, chain = base.settings.directory / KNOWN_CHAIN, base.chain
+    path = base.settings.directory / KNOWN_CHAIN
+    chain = base.chain
     if base.small and base.small.seats:  # its endpoint needs the mesh, which starts later
         chain.assume(base.small.chain_id)
         return True

@@ -40,7 +40,8 @@ def wake_on_changes(
     loops: Sequence[Periodic] = (),
 ) -> None:
     """Has ``wake`` called with the loops that a change of the projection or of an object concerns, from now on."""
-    revision, log_revision = projection.revision, projection.log_revision
+    revision = projection.revision
+    log_revision = projection.log_revision
     by_registry = [*WOKEN_BY_REGISTRY, *(loop.name for loop in loops if loop.woken_by_registry)]
     by_kind: dict[str, list[str]] = {kind: [*duties] for kind, duties in WOKEN_BY_KIND.items()}
     for loop in loops:
@@ -53,7 +54,8 @@ def wake_on_changes(
             wake(*by_registry)
         if log_revision != projection.log_revision:
             wake(Duty.APPENDS)
-        revision, log_revision = projection.revision, projection.log_revision
+        revision = projection.revision
+        log_revision = projection.log_revision
 
     def on_workload_event(event: WatchEvent) -> None:
         if not reports.is_writing_status:
@@ -79,7 +81,8 @@ def wake_on_changes(
 
 def _duties_for_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
     """Yields the loops that an Instance's change wakes. Placement needs only which Instances exist, and which are deleted."""
-    before, after = event.before, event.object
+    before = event.before
+    after = event.object
     yield Duty.STATUS
     if before is None or event.type == "DELETED" or before["spec"] != after["spec"] or _is_deleted(before) or _is_deleted(after):
         yield Duty.PLACEMENT

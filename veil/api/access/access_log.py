@@ -56,7 +56,8 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
         user = credential.user if credential else ApiUser("system:anonymous" if is_open(request) else caller.username)
         is_frequent = is_read or (target.subresource in _ASKED_AGAIN if target else is_open(request))
         if person := request.get(PERSON):
-            user, is_frequent = ApiUser(person), False
+            user = ApiUser(person)
+            is_frequent = False
         log.note(
             "get" if is_read else _VERBS.get(request.method, "create"),
             user=user.name,

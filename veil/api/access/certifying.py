@@ -32,7 +32,8 @@ CLOCK_SKEW = timedelta(hours=1)
 def main() -> None:
     """Makes each certificate that is missing, expires soon or is for other hosts. On failure it prints why, and exits with 1."""
     directory, now_s, *hosts = sys.argv[1:]
-    files, ca_key_path = ApiCertificates.of(Path(directory)), Path(directory, "ca.key")
+    files = ApiCertificates.of(Path(directory))
+    ca_key_path = Path(directory, "ca.key")
     now = datetime.fromtimestamp(float(now_s), UTC)
     try:
         if not (files.ca.exists() and ca_key_path.exists()):

@@ -67,7 +67,8 @@ class Guard:
         action = action_of(request)
         if action.subresource not in SESSION_SUBRESOURCES and request.body_exists:
             await request.read()  # a client could hold its body back until its permission has ended
-        within, revoked = self._judge(request, action), asyncio.Event()
+        within = self._judge(request, action)
+        revoked = asyncio.Event()
 
         def is_permitted() -> bool:
             try:
@@ -81,7 +82,8 @@ class Guard:
             visible=lambda obj: not revoked.is_set() and (within is None or _namespace_of(obj) in within),
             may=lambda other: self._authorizer.allows(user, other),
         )
-        permit = request[PERMIT] = Permit(caller, asyncio.Event())
+        permit = Permit(caller, asyncio.Event())
+        request[PERMIT] = permit
         watching = asyncio.create_task(self._end(permit, is_permitted, revoked))
         try:
             return await handler(request)
@@ -90,7 +92,8 @@ class Guard:
 
     def _judge(self, request: web.Request, action: ApiAction) -> frozenset[str] | None:
         """Returns the namespaces to which a list is narrowed, if it is. Raises Unauthenticated, Forbidden."""
-        credential, user = request.get(CREDENTIAL), user_of(request)
+        credential = request.get(CREDENTIAL)
+        user = user_of(request)
         if credential is not None and not credential.is_valid():
             raise Unauthenticated("the token has expired or was revoked")
         if credential is not None and (other := request.get(IMPERSONATED)) is not None and not _is_discovery(action):
@@ -105,7 +108,8 @@ class Guard:
     def _impersonated(self, request: web.Request) -> ApiUser:
         if self._caller.controllers or isinstance(self._caller, ReadOnlyAccount):
             raise Forbidden("guests and controllers cannot act as another user", hint="leave out --as and --as-group")
-        name, groups = request.headers.get("Impersonate-User", ""), request.headers.getall("Impersonate-Group", ())
+        name = request.headers.get("Impersonate-User", "")
+        groups = request.headers.getall("Impersonate-Group", ())
         if not all(text and text.isprintable() for text in (name, *groups)):
             raise InvalidInput("acting as another user needs that user's name, and printable names", hint="add --as USER")
         return ApiUser(name, tuple(groups))

@@ -115,7 +115,8 @@ class PodSecurity:
 
     def check_session(self, instance: Obj) -> Callable[[], bool]:
         """Returns a test of whether a shell or a port into the Instance may go on. Raises Forbidden if it may not begin."""
-        workload, name = self._workload_of(instance), instance["metadata"]["name"]
+        workload = self._workload_of(instance)
+        name = instance["metadata"]["name"]
         if workload is not None and not violations(workload):
             return lambda: True
         if self._is_confined:
@@ -152,7 +153,8 @@ class PodSecurity:
         for workload in self._host_workloads():
             with suppress(*MALFORMED):  # no node runs such a template
                 if used := self._uses.used_by(workload, obj):
-                    name, faults = workload["metadata"]["name"], ", ".join(violations(workload))
+                    name = workload["metadata"]["name"]
+                    faults = ", ".join(violations(workload))
                     raise self._refusal(f"{used} belongs to {name}, which has {faults}")
 
     def _check_hooks(self, new: Obj, live: Obj | None) -> None:
@@ -208,7 +210,8 @@ def _unknown_template_error(instance: str) -> Forbidden:
 
 def _adds_nothing(new: Obj, live: Obj) -> bool:
     """True if a write at most stops replicas or runs, or changes metadata that no program depends on."""
-    spec, before = dict(new.get("spec") or {}), dict(live.get("spec") or {})
+    spec = dict(new.get("spec") or {})
+    before = dict(live.get("spec") or {})
     stopping = [name for name in ("paused", "suspend") if spec.get(name)]
     if spec.get("replicas", 0) < before.get("replicas", 0):
         stopping.append("replicas")

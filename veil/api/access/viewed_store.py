@@ -59,7 +59,8 @@ class _ViewedStore:
         return _ViewedGroups(self._store.grouped(kind, group_of), self._shows)
 
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
-        events, filtered = self._store.watch(kind, since_rv, *also), _KINDS & {kind, *also}
+        events = self._store.watch(kind, since_rv, *also)
+        filtered = _KINDS & {kind, *also}
         return (
             self._watch(events, {_key(obj): obj for filtered_kind in filtered for obj in self.list(filtered_kind)})
             if filtered

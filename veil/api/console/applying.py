@@ -32,7 +32,8 @@ async def respond(request: web.Request, node: Upstream, namespace: str) -> web.R
     if refusals:
         return web.json_response({"done": [], "errors": [str(error) for error in refusals]})
     dry_run = request.query.get("dryRun") == "All"
-    done, errors = [], []
+    done = []
+    errors = []
     for manifest in sorted(objects, key=lambda manifest: ANCHORED_KINDS.index(manifest.obj["kind"])):
         obj = _in_namespace(manifest.obj, namespace)
         name = f"{printed_kind(manifest.written_as) or of_object(obj).singular}/{obj['metadata']['name']}"

@@ -27,7 +27,8 @@ FOLLOWED_MAX = 256
 PROTOCOL = "veil.live"
 ASKED_MAX_BYTES = 4096
 QUERY = "watch=true&sendInitialEvents=true&allowWatchBookmarks=true&timeoutSeconds=86400"
-RETRY_FIRST_S, RETRY_MAX_S = 0.5, 15.0
+RETRY_FIRST_S = 0.5
+RETRY_MAX_S = 15.0
 
 AGAIN_S = 0.2
 """The pause between the end of one watch and the next, so that a node that ends them at once is not flooded."""
@@ -91,7 +92,8 @@ async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path:
 async def _read_log(socket: web.WebSocketResponse, node: Upstream, name: str, path: str) -> None:
     """Relays a log to the page. It does not retry, because a new request would repeat the earlier lines."""
     await _say(socket, name, {"type": "BEGIN"})
-    decoder, problem = codecs.getincrementaldecoder("utf-8")("replace"), ""
+    decoder = codecs.getincrementaldecoder("utf-8")("replace")
+    problem = ""
     try:
         async with node.ask("GET", path) as answer:
             if answer.status == 200:

@@ -222,7 +222,8 @@ class Console:
         """Writes a sign-in to the access log. ``user`` is None if it was refused."""
         if self._access_log is None:
             return
-        source, agent = request.remote or "", request.headers.get("User-Agent", "")
+        source = request.remote or ""
+        agent = request.headers.get("User-Agent", "")
         if user is None:
             self._access_log.refused(SIGN_IN, path=LOGIN_PATH, source=source, agent=agent)
         else:

@@ -50,7 +50,9 @@ class SigningTexts:
 
     def make(self, account: Address, host: str) -> tuple[str, str]:
         """Returns a new nonce, and the text that contains it."""
-        made_s, raw, random = int(self._now_s()), bytes.fromhex(account.removeprefix("0x")), self._random.bytes(4)
+        made_s = int(self._now_s())
+        raw = bytes.fromhex(account.removeprefix("0x"))
+        random = self._random.bytes(4)
         nonce = base58.b58encode(_NONCE.pack(made_s, raw, random, self._proof(made_s, raw, random, host))).decode()
         return nonce, self._text(account, host, made_s, nonce)
 

@@ -37,7 +37,8 @@ class _WorkloadRequest:
     name: str
 
     async def send(self, call: requests.Call) -> Obj:
-        headers, source = {"Content-Type": call.content_type}, self.request.remote or ""
+        headers = {"Content-Type": call.content_type}
+        source = self.request.remote or ""
         async with self.node.ask(call.method, call.target, source=source, headers=headers, body=call.body) as answer:
             content = await answer.read()
         if answer.status >= 400:
@@ -79,7 +80,8 @@ async def _related(workload: _WorkloadRequest) -> Obj:
 
     ``kinds`` in the query names the kinds that the visitor may list, so that no refusals fill the access log.
     """
-    live, listable = await workload.live(), workload.request.query.get("kinds", "").split(",")
+    live = await workload.live()
+    listable = workload.request.query.get("kinds", "").split(",")
     services, ingresses, claims, autoscalers = [
         await workload.all_of(kind) if kind.plural in listable else [] for kind in (SERVICES, INGRESSES, CLAIMS, AUTOSCALERS)
     ]

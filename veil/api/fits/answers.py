@@ -62,16 +62,17 @@ def worded(reading: TrialReading, replicas: int, *, together: bool) -> Obj:
     """Returns the fields of an item of a FitReview that hold the answer."""
     fitting = reading.fitting
     if fitting is None:
-        answer, message = FitAnswer.UNKNOWN, reading.message
+        answer = FitAnswer.UNKNOWN
+        message = reading.message
     elif fitting >= replicas:
-        answer, message = (
-            FitAnswer.YES,
-            {0: "it has no replicas", 1: "its replica fits"}.get(replicas, f"all {replicas} replicas fit"),
-        )
+        answer = FitAnswer.YES
+        message = {0: "it has no replicas", 1: "its replica fits"}.get(replicas, f"all {replicas} replicas fit")
     elif fitting == 0:
-        answer, message = FitAnswer.NO, "its replica does not fit" if replicas == 1 else f"none of {replicas} replicas fits"
+        answer = FitAnswer.NO
+        message = "its replica does not fit" if replicas == 1 else f"none of {replicas} replicas fits"
     else:
-        answer, message = FitAnswer.SOME, f"{fitting} of {replicas} replicas fit{'s' if fitting == 1 else ''}"
+        answer = FitAnswer.SOME
+        message = f"{fitting} of {replicas} replicas fit{'s' if fitting == 1 else ''}"
         message += ", so none would start: it needs all places at once" if together else ""
     if fitting == 0 < replicas and reading.reason == NO_CANDIDATES:
         message = "no Active node matches its selector, affinity, datasets, runtime class and tolerations"

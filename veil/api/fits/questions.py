@@ -94,9 +94,11 @@ class FitQuestions:
 
     async def _item(self, obj: Obj) -> Obj:
         workload = trials.workload_of(with_confidential(obj, None, by_default=self._sources.writer.seals_by_default()))
-        namespace, spec = workload["metadata"]["namespace"], workload["spec"]
+        namespace = workload["metadata"]["namespace"]
+        spec = workload["spec"]
         claims_by_name = trials.claims_of(workload, lambda name: self._claim(namespace, name))
-        claims, replicas = [claim for claim in claims_by_name.values() if claim], trials.replicas_at_once(workload)
+        claims = [claim for claim in claims_by_name.values() if claim]
+        replicas = trials.replicas_at_once(workload)
         if missing := [name for name, claim in claims_by_name.items() if claim is None]:
             message = f"it names the PersistentVolumeClaim {missing[0]}, which is not there: add the claim to the manifest"
             return fits.unanswered(obj, answers.CLAIM_MISSING, message)
@@ -125,7 +127,8 @@ class FitQuestions:
 
     async def _run_trial(self, trial: Admitted, item: Obj) -> TrialReading:
         """Writes the trial, waits, and removes it. It notes the cost in ``item``."""
-        parts, rounds = trial.parts, self._sources.rounds
+        parts = trial.parts
+        rounds = self._sources.rounds
         try:
             written = await self._sources.writer.apply(trial, None)
         except NotSeenYet as error:
@@ -142,8 +145,10 @@ class FitQuestions:
                 item["notes"].append(LEFT_OVER)
 
     async def _reading(self, namespace: str, name: str) -> TrialReading:
-        clock, timeout_s = self._sources.clock, self._request.timeout_s
-        until_s, was_there = clock.monotonic_s() + timeout_s, False
+        clock = self._sources.clock
+        timeout_s = self._request.timeout_s
+        until_s = clock.monotonic_s() + timeout_s
+        was_there = False
         while not self._request.is_abandoned():
             trial = self._store.find("Workload", namespace, name)
             if trial is None and was_there:
@@ -158,7 +163,8 @@ class FitQuestions:
 
     async def _remove(self, trial: Obj) -> bool:
         """Returns whether the trial is gone."""
-        namespace, name = trial["metadata"]["namespace"], trial["metadata"]["name"]
+        namespace = trial["metadata"]["namespace"]
+        name = trial["metadata"]["name"]
         try:
             await self._sources.writer.delete(trial)
         except (NotFound, NotSeenYet):

@@ -20,8 +20,14 @@ def _target(metric: Obj, current: Obj) -> str:
     kind = dig(metric, ["type"])
     if kind not in MEASURED:
         return f"{kind}: {UNKNOWN}"
-    field, name = FIELDS[kind], dig(metric, [FIELDS[kind], "name"])
+    field = FIELDS[kind]
+    name = dig(metric, [FIELDS[kind], "name"])
     is_share = dig(metric, [field, "target", "type"]) == "Utilization"
-    figure, unit = ("averageUtilization", "%") if is_share else ("averageValue", "")
+    if is_share:
+        figure = "averageUtilization"
+        unit = "%"
+    else:
+        figure = "averageValue"
+        unit = ""
     now = dig(current, [field, "current", figure]) if dig(current, [field, "name"]) == name else None
     return f"{name}: {UNKNOWN if now is None else f'{now}{unit}'}/{dig(metric, [field, 'target', figure])}{unit}"

@@ -14,7 +14,8 @@ _RELEASED_FOR = "amd64"
 
 def core_node(node: Obj) -> Obj:
     """Returns the ``v1`` Node that shows ``node``."""
-    status, spec = node.get("status") or {}, node.get("spec") or {}
+    status = node.get("status") or {}
+    spec = node.get("spec") or {}
     ready, reason = _ready(status)
     conditions = [dict(item) for item in status.get("conditions") or [] if item["type"] != "Ready"]
     for condition in conditions:

@@ -32,7 +32,8 @@ def endpoints(service: Obj, store: ObjectStore) -> Obj:
 
 def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
     """Returns the pods behind ``service`` in the newer form, as one EndpointSlice."""
-    behind, metadata = _listed(service, store), _metadata(service, "EndpointSlice")
+    behind = _listed(service, store)
+    metadata = _metadata(service, "EndpointSlice")
     places = [
         {
             "addresses": [address],
@@ -55,17 +56,20 @@ def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
 
 
 def _listed(service: Obj, store: ObjectStore) -> Listed:
-    namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
+    namespace = service["metadata"]["namespace"]
+    name = service["metadata"]["name"]
     services = listed(store.list("Workload", namespace), [service])
     return next((entry for entry in services if entry.name == name), Listed(name, (), ()))
 
 
 def _replicas(service: Obj, behind: Listed, store: ObjectStore) -> Iterator[tuple[str, Obj]]:
     """Yields the address and the newest Instance of each replica."""
-    metadata, workloads = service["metadata"], {backend.workload for backend in behind.workloads}
+    metadata = service["metadata"]
+    workloads = {backend.workload for backend in behind.workloads}
     newest: dict[str, Obj] = {}
     for instance in store.list("Instance", metadata["namespace"]) if workloads else ():
-        spec, phase = instance["spec"], (instance.get("status") or {}).get("phase")
+        spec = instance["spec"]
+        phase = (instance.get("status") or {}).get("phase")
         if spec["workload"] in workloads and phase not in ("Terminating", "Succeeded", "Failed"):
             replica = f"{spec['workload']}-{spec['replica']}"
             if replica not in newest or newest[replica]["spec"]["generation"] < spec["generation"]:

@@ -27,7 +27,8 @@ from veil.model.store.objects import ObjectStore
 ASKED_S = 15.0
 """A client that has not repeated an eviction for this long has given up."""
 
-COMMAND_HEADER, DRAIN = "Kubectl-Command", "kubectl drain"
+COMMAND_HEADER = "Kubectl-Command"
+DRAIN = "kubectl drain"
 """Since 1.22, kubectl names its command in this header."""
 
 VALIDATOR = {"namespace": "veil-system", "name": "validator"}
@@ -76,7 +77,8 @@ class PodEvictions:
         Always raises: Rejected with 429 while something is left, and with 404 at the end; Forbidden for another node, Conflict
         for one that is not cordoned.
         """
-        now_s, key = self._clock.monotonic_s(), (namespace, name)
+        now_s = self._clock.monotonic_s()
+        key = (namespace, name)
         self._leaving = {pod_key: entry for pod_key, entry in self._leaving.items() if now_s - entry[1] < ASKED_S}
         if instance is None and key not in self._leaving:
             if not any((replica["namespace"], replica["name"]) == key for replica in (*self._drainer.leaving(), VALIDATOR)):
@@ -87,7 +89,8 @@ class PodEvictions:
         else:
             node = ((instance or {}).get("status") or {}).get("node", "")
         drain = self._drainer.drain(self._store.get("Node", "", node))
-        left, validator = drain["left"], drain.get("validator")
+        left = drain["left"]
+        validator = drain.get("validator")
         if validator and validator["state"] == "Withdrawing":
             left = [*left, VALIDATOR | validator]
         if not left:
@@ -106,7 +109,8 @@ def _placeholder_pod(replica: Obj, node: str) -> Obj:
 
     It names an owner, because kubectl refuses to evict a pod that no controller would create again.
     """
-    namespace, name = replica["namespace"], replica["name"]
+    namespace = replica["namespace"]
+    name = replica["name"]
     parsed = parse_instance_name(name)
     uid = str(uuid.uuid5(uuid.NAMESPACE_OID, f"{node}/{namespace}/{name}"))
     workload = parsed.workload if parsed else name

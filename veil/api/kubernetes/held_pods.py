@@ -25,7 +25,8 @@ class HeldPods:
     def begin(self) -> list[Obj]:
         """Returns the Pods that are held already, in the form in which they are sent."""
         held = list(filter(self._is_held, self._store.list("Workload")))
-        self._began_rv, self._uids = self._store.resource_version, {pod["metadata"]["uid"] for pod in held}
+        self._began_rv = self._store.resource_version
+        self._uids = {pod["metadata"]["uid"] for pod in held}
         return list(map(self._show, held))
 
     def outlasts(self, instance: Obj) -> Obj | None:

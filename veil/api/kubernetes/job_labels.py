@@ -19,7 +19,8 @@ def with_uid_labels(job: Obj, workload: Obj) -> Obj:
 
 def without_uid_labels(new: Obj, live: Obj) -> Obj:
     """Returns the Workload ``new`` without the labels that were only shown, so that writing a Job back does not run it again."""
-    only_shown, labels = uid_labels(live).items() - _labels(live).items(), _labels(new)
+    only_shown = uid_labels(live).items() - _labels(live).items()
+    labels = _labels(new)
     own = {name: value for name, value in labels.items() if (name, str(value)) not in only_shown}
     return new if own == labels else _with_labels(new, own)
 

@@ -38,7 +38,9 @@ def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> ObjectNotes
 
 def _owner(reference: Obj, namespace: str, store: ObjectStore) -> Owner | None:
     """A ReplicaSet and a workload's Pod have their uids only on this node, so their Workload stands for them."""
-    kind, name, uid = str(reference.get("kind")), str(reference.get("name")), uid_in(reference)
+    kind = str(reference.get("kind"))
+    name = str(reference.get("name"))
+    uid = uid_in(reference)
     name = workload_name(name) if kind == "Pod" else name
     owner = store.find(_STORED_AS.get(kind, ""), namespace, name) if namespace else None
     if owner is None or owner["metadata"]["uid"] != uid:
@@ -62,9 +64,11 @@ def merged(anchored: Obj, wanted: Obj, before: Obj | None, store: ObjectStore) -
 
     The node's own annotations are those of the written generation, or of a newer one. Notes that are newer than the request stay.
     """
-    metadata, old = anchored["metadata"], before["metadata"] if before else {}
+    metadata = anchored["metadata"]
+    old = before["metadata"] if before else {}
     current = store.find(anchored["kind"], metadata.get("namespace", ""), metadata["name"])
-    base, newest = anchored, metadata
+    base = anchored
+    newest = metadata
     if current is not None and current["metadata"].get("uid") == metadata.get("uid"):
         newest = current["metadata"]
         newer = newest.get("generation", 0) >= metadata.get("generation", 0)

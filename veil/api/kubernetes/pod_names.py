@@ -12,7 +12,8 @@ from veil.model.store.objects import ObjectStore
 
 def find_instance(store: ObjectStore, namespace: str, name: str, kind: str = "Instance") -> Obj | None:
     """Returns the newest Instance, or guest, whose programs know themselves by ``name``."""
-    workload, replica = store.find("Workload", namespace, name), "0"
+    workload = store.find("Workload", namespace, name)
+    replica = "0"
     if workload is None or not is_bare(workload["spec"]):
         workload_name, _, replica = name.rpartition("-")
         workload = store.find("Workload", namespace, workload_name)

@@ -147,12 +147,15 @@ class PodStatus:
         )
 
     def _container(self, container: Obj, *, is_init: bool) -> Obj:
-        report, is_step = self._report(container), is_init and not is_sidecar(container)
+        report = self._report(container)
+        is_step = is_init and not is_sidecar(container)
         count = int(report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts")) or 0)
-        state, last = report.get("state") or self._implied_state(container, is_step=is_step), report.get("lastState", {})
+        state = report.get("state") or self._implied_state(container, is_step=is_step)
+        last = report.get("lastState", {})
         if is_step and self._is_initialised and "terminated" not in state:
             state = self._implied_state(container, is_step=True)
-        runs, is_alone = "running" in state, len(self.spec["containers"]) + sum(map(is_sidecar, self._inits)) == 1
+        runs = "running" in state
+        is_alone = len(self.spec["containers"]) + sum(map(is_sidecar, self._inits)) == 1
         ready = runs and bool(self.status.get("ready") or (report.get("ready") and not is_alone))
         run_id, last_id = (self._run_id(container, number) for number in (count, count - ("waiting" not in state)))
         return {
@@ -169,7 +172,8 @@ class PodStatus:
 
     def _ephemeral(self, container: Obj) -> Obj:
         implied = self._terminated(137, "Error") if self._phase in ENDED else {"waiting": {"reason": "ContainerCreating"}}
-        state, run_id = self._report(container).get("state") or implied, self._run_id(container, 0)
+        state = self._report(container).get("state") or implied
+        run_id = self._run_id(container, 0)
         fields = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False, "restartCount": 0}
         return (
             fields | {"state": _with_id(state, run_id), "lastState": {}} | ({} if "waiting" in state else {"containerID": run_id})

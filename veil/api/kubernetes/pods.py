@@ -71,7 +71,8 @@ def is_deleted(instance: Obj) -> bool:
 
 def _pod_spec_of(workload: Obj) -> Obj:
     """Returns the template and the placement, as far as a Pod has fields for them."""
-    spec, owner = workload["spec"], deployments.OWNER._replace(kind=kind_of(workload))
+    spec = workload["spec"]
+    owner = deployments.OWNER._replace(kind=kind_of(workload))
     whole = pod_of(spec["template"], spec.get("placement") or {}, owner.pods_of(workload), owner.ignored_fields(workload))
     return {name: value for name, value in whole.items() if name in fields_of("core/v1.PodSpec")}
 
@@ -82,7 +83,12 @@ def _owners(workload: Obj, replica_set: Obj | None) -> Obj:
     Without its revision a Deployment has no ReplicaSet here, and the Workload remains the owner.
     """
     form = WORKLOAD_FORMS[kind_of(workload)]
-    kind, owner = ("ReplicaSet", replica_set) if form.kind == deployments.KIND else (form.kind, workload)
+    if form.kind == deployments.KIND:
+        kind = "ReplicaSet"
+        owner = replica_set
+    else:
+        kind = form.kind
+        owner = workload
     if owner is None or kind == "Pod":
         return {}
     name_and_uid = {"name": owner["metadata"]["name"], "uid": owner["metadata"].get("uid", "")}
@@ -92,9 +98,11 @@ def _owners(workload: Obj, replica_set: Obj | None) -> Obj:
 def _metadata(instance: Obj, template: Obj) -> Obj:
     """Returns the pod's metadata, with the template's labels and annotations, by which tools look for pods."""
     metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"} | {"uid": identity(instance)}
-    marks, written = metadata.get("annotations") or {}, template.get("metadata") or {}
+    marks = metadata.get("annotations") or {}
+    written = template.get("metadata") or {}
     if WRITTEN in marks:
-        marks = metadata["annotations"] = {name: text for name, text in marks.items() if name != WRITTEN}
+        marks = {name: text for name, text in marks.items() if name != WRITTEN}
+        metadata["annotations"] = marks
     if IDENTITY_SINCE in marks:
         metadata["creationTimestamp"] = f"{marks[IDENTITY_SINCE][:19]}Z"
     if ENDING_SINCE in marks:
@@ -106,7 +114,8 @@ def _metadata(instance: Obj, template: Obj) -> Obj:
 
 def labels_of_pod(instance: Obj, template: Obj) -> dict[str, str]:
     """Returns the labels of the Instance's pod."""
-    own, written = instance["metadata"].get("labels") or {}, template.get("metadata") or {}
+    own = instance["metadata"].get("labels") or {}
+    written = template.get("metadata") or {}
     fixed = {name: value for name, value in own.items() if name.startswith("veil.dev/")}
     fixed |= given_labels(template, own.get(LABEL_WORKLOAD, ""), instance["spec"].get("replica", 0))
     return {**own, **(written.get("labels") or {}), **fixed}

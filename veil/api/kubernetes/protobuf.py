@@ -125,7 +125,8 @@ def _records(data: bytes) -> Iterator[tuple[int, bytes | int]]:
     offset = 0
     while offset < len(data):
         tag, offset = _varint(data, offset)
-        number, form = tag >> 3, tag & 7
+        number = tag >> 3
+        form = tag & 7
         if form not in (0, 2):
             raise InvalidInput(f"the protobuf body has a field of wire type {form}")
         value, offset = _varint(data, offset)
@@ -143,7 +144,8 @@ def _varint(data: bytes, offset: int) -> tuple[int, int]:
     for shift in range(0, 70, 7):
         if offset >= len(data):
             break
-        byte, offset = data[offset], offset + 1
+        byte = data[offset]
+        offset = offset + 1
         value |= (byte & 0x7F) << shift
         if byte < 0x80:
             return value % (1 << 64), offset

@@ -9,7 +9,8 @@ API_VERSION = "autoscaling/v1"
 
 def scale_of(workload: Obj) -> Obj:
     """Returns what `kubectl scale` and autoscalers see of ``workload``."""
-    metadata, status = workload["metadata"], workload.get("status") or {}
+    metadata = workload["metadata"]
+    status = workload.get("status") or {}
     metadata_keys = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
         "apiVersion": API_VERSION,
@@ -22,7 +23,8 @@ def scale_of(workload: Obj) -> Obj:
 
 def change_of(scale: Obj) -> Obj:
     """Returns the merge patch of the workload that a written ``scale`` stands for. Raises InvalidInput."""
-    spec, metadata = scale.get("spec"), scale.get("metadata")
+    spec = scale.get("spec")
+    metadata = scale.get("metadata")
     replicas = spec.get("replicas", 0) if isinstance(spec, dict) else None
     if isinstance(replicas, bool) or not isinstance(replicas, int):
         raise InvalidInput(f"spec.replicas: must be an integer, not {replicas!r}")

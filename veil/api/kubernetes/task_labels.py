@@ -15,7 +15,8 @@ def task_filter(selector: str, store: ObjectStore) -> Match:
     def may_match(obj: Obj) -> bool:
         if obj["kind"] != "Instance" or not is_task(obj):
             return True
-        metadata, spec = metadata_of(obj), obj["spec"]
+        metadata = metadata_of(obj)
+        spec = obj["spec"]
         task = store.find("Workload", metadata["namespace"], spec["workload"])
         if task is None or not is_task(task):
             return True

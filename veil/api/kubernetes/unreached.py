@@ -13,13 +13,15 @@ from veil.model.wire.compatibility import OBJECT_UPDATES, release_of
 
 def unreached_by(changed: Obj, store: ObjectStore) -> Iterator[str]:
     """Yields one warning at most."""
-    namespace, kind_and_name = changed["metadata"]["namespace"], (changed["kind"], changed["metadata"]["name"])
+    namespace = changed["metadata"]["namespace"]
+    kind_and_name = (changed["kind"], changed["metadata"]["name"])
     versions = {node["metadata"]["name"]: dig(node, ["status", "version"]) for node in store.list("Node")}
     older = {name for name, version in versions.items() if version and not OBJECT_UPDATES.is_in(release_of(version))}
     on_older = {pod["spec"]["workload"] for pod in store.list("Instance", namespace) if dig(pod, ["status", "node"]) in older}
     names = []
     for workload in store.list("Workload", namespace):
-        name, template = workload["metadata"]["name"], workload["spec"].get("template") or {}
+        name = workload["metadata"]["name"]
+        template = workload["spec"].get("template") or {}
         with suppress(KeyError, TypeError, AttributeError):  # another member's node may have written any template
             if (name in on_older or datasets_of(template)) and any(
                 reference[:2] == kind_and_name for reference in references(template)

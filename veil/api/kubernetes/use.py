@@ -55,7 +55,8 @@ async def pod_metrics(source: UseSource, instances: Sequence[Obj], *, name: str,
 
 def _metrics(instance: Obj, use: InstanceUse, now_s: float) -> Obj:
     """Returns one PodMetrics. It adds a ``usage`` of the whole pod for its disk, because volumes belong to no container."""
-    metadata, now = metadata_of(instance), rfc3339(now_s)
+    metadata = metadata_of(instance)
+    now = rfc3339(now_s)
     labels = {"labels": metadata["labels"]} if metadata.get("labels") else {}
     disk = {"usage": {"storage": _ki(use.disk_bytes)}} if use.disk_bytes is not None else {}
     return {

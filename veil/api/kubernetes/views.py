@@ -59,7 +59,8 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 
 
 def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
-    whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
+    whole = obj
+    obj = as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
         workload = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
         stored_revision = revisions.of_instance(store, obj)
@@ -112,11 +113,14 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 
 def _without_instance(workload: Obj) -> Obj:
     """Returns a single Pod as far as its Workload tells, with the columns of `kubectl get pods`."""
-    phase = column = "Pending"
+    phase = "Pending"
+    column = "Pending"
     if (record := ended(workload)) is not None and desired_of(workload).is_over:
-        phase = column = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
+        phase = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
+        column = phase
     elif workload["metadata"].get("deletionTimestamp") and not desired_of(workload).replicas:
-        phase, column = "Failed", "Terminating"
+        phase = "Failed"
+        column = "Terminating"
     single_pod = with_defaults(bare_pods.pod_of(workload))
     return single_pod | {"status": {"phase": phase, "veilStatus": column, "veilReady": f"0/{len(lasting(single_pod['spec']))}"}}
 

@@ -17,7 +17,8 @@ def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:
     period = GaugeMetricFamily("veil_backup_period_seconds", "How often a claim is to be backed up.", labels=labels)
     failing = GaugeMetricFamily("veil_backup_failing", "1 if the last attempt to back up a claim failed.", labels=labels)
     for claim in backed_claims(store):
-        state, names = state_of(claim, store), [claim.namespace, claim.name]
+        state = state_of(claim, store)
+        names = [claim.namespace, claim.name]
         age.add_metric(names, max(0.0, now_s - (state.copied_s or claim.since_s)))
         period.add_metric(names, claim.rule.period_s)
         failing.add_metric(names, state.failing or bool(claim.rule.problem))

@@ -14,7 +14,8 @@ def processes(pids: Mapping[str, int]) -> Iterator[Metric]:
         try:
             process = psutil.Process(pid)
             with process.oneshot():
-                times, resident = process.cpu_times(), process.memory_info().rss
+                times = process.cpu_times()
+                resident = process.memory_info().rss
         except (psutil.NoSuchProcess, psutil.AccessDenied):
             continue
         cpu.add_metric([name], times.user + times.system)

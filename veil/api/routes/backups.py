@@ -34,7 +34,9 @@ class BackupRoutes:
 
         Raises NotFound for a claim that the caller may not read.
         """
-        namespace, name, source = request.match_info["namespace"], request.match_info["name"], self._backend.sources.backups
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
+        source = self._backend.sources.backups
         assert source is not None
         if "dryRun" in request.query:
             raise InvalidInput("dryRun: backups and restores have no dry run", hint="`veil backup list` changes nothing")

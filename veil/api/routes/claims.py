@@ -27,7 +27,9 @@ class ClaimRoutes:
     async def _undelete(self, request: web.Request) -> web.Response:
         if "dryRun" in request.query:
             raise InvalidInput("dryRun: taking a claim back has no dry run", hint="`veil get pvc` changes nothing")
-        sources, namespace, name = self._backend.sources, request.match_info["namespace"], request.match_info["name"]
+        sources = self._backend.sources
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
         PodSecurity(sources.store, sources.writer, self._backend.of(request).caller, namespace).check_claim(name)
         claim = await sources.writer.undelete(namespace, name)
         return reply(served(self._backend.caller, CLAIM, claim, sources.store))

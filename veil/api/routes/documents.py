@@ -21,7 +21,8 @@ class DocumentRoutes:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
-        self._sources = sources = backend.sources
+        sources = backend.sources
+        self._sources = sources
         by_path = documents()
         by_path = by_path if sources.use is None else {**by_path, **use.documents(by_path["/apis"])}
         self._discovery = {path: msgspec.json.encode(document) for path, document in by_path.items()}

@@ -17,7 +17,8 @@ log = logging.getLogger(__name__)
 
 OUTDATED = "this node does not follow its chain now, and shows the last state that it has read: `veil doctor` says why"
 
-EARLIER_SHARE, EARLIER_MAX_S = 0.2, 1.0
+EARLIER_SHARE = 0.2
+EARLIER_MAX_S = 1.0
 """How much before its client's timeout a write is answered, so that the answer arrives."""
 
 

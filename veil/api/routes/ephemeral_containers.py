@@ -28,13 +28,16 @@ from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.references import references
 from veil.model.wire.peers.execs import EPHEMERAL_MAX_BYTES
 
-_PATH, _JUDGED_AS = f"spec.{FIELD}", "spec.containers[0]"
+_PATH = f"spec.{FIELD}"
+_JUDGED_AS = "spec.containers[0]"
 
 
 async def answer(request: web.Request, backend: Backend, target: RequestTarget, instance: Obj) -> web.Response:
     """Starts the containers that the request adds, and answers with the pod. Like Kubernetes, it ignores all other changes."""
-    caller, store = backend.caller, backend.sources.store
-    pod, options = backend.verbs.read(caller, target), options_of(request)
+    caller = backend.caller
+    store = backend.sources.store
+    pod = backend.verbs.read(caller, target)
+    options = options_of(request)
     if request.method == "GET":
         return reply(pod)
     if not caller.may(shell := action_on(replace(target, subresource="exec"), "create")):
@@ -66,7 +69,8 @@ def _added(pod: Obj, wanted: object) -> list[Obj]:
     """Returns the new ones among the ``wanted`` containers. Raises ManifestInvalid."""
     if not isinstance(wanted, list) or not all(isinstance(dig(container, ["name"]), str) for container in wanted):
         raise _invalid("", "must be a list of containers with names")
-    spec, by_name = pod["spec"], {container["name"]: container for container in wanted}
+    spec = pod["spec"]
+    by_name = {container["name"]: container for container in wanted}
     own = [container["name"] for container in (*spec["containers"], *spec.get("initContainers", ()))]
     if len(by_name) < len(wanted) or by_name.keys() & own:
         raise _invalid(".name", "is the name of another container: choose a new one")

@@ -29,9 +29,11 @@ class FitRoutes:
             router.add_post(fits.PATH, self._ask)
 
     async def _ask(self, request: web.Request) -> web.Response:
-        sources, namespace = self._backend.sources, request.query.get("namespace") or DEFAULT_NAMESPACE
+        sources = self._backend.sources
+        namespace = request.query.get("namespace") or DEFAULT_NAMESPACE
         assert sources.trial_terms is not None
-        timeout_s, left_out = _timeout_s(request.query.get("timeoutSeconds", "")), list[str]()
+        timeout_s = _timeout_s(request.query.get("timeoutSeconds", ""))
+        left_out = list[str]()
         objects = read(await request.read(), "manifest", kinds=ANCHORED_KINDS, left_out=left_out.append)
 
         def is_abandoned() -> bool:

@@ -60,7 +60,8 @@ class ObjectRoutes:
         return await ObjectRoutes(backend)._resource(request)
 
     async def _resource(self, request: web.Request) -> web.StreamResponse:
-        target = request[TARGET] = self._resolve_target(request, parse_target(request.url.raw_path))
+        target = self._resolve_target(request, parse_target(request.url.raw_path))
+        request[TARGET] = target
         if target.kind.refusal and request.method not in ("GET", "DELETE"):  # its body may be protobuf of an unknown type
             raise Rejected(405, "MethodNotAllowed", target.kind.refusal)
         if (answer := await self._subresources.answer(request, target)) is not None:
@@ -78,7 +79,8 @@ class ObjectRoutes:
                 written = await self._verbs.update(self._caller, target, await object_in(request), options_of(request))
                 return self._reply_to_write(request, target.kind, written)
             case ("PATCH", True):
-                form, change = media_type(request), await body_of(request)
+                form = media_type(request)
+                change = await body_of(request)
                 written = await self._verbs.patch(self._caller, target, form, change, options_of(request))
                 return self._reply_to_write(request, target.kind, written)
             case ("DELETE", _):
@@ -96,12 +98,15 @@ class ObjectRoutes:
         return self._verbs.bare_pod(target) or target
 
     async def _get(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
-        query, objects = request.query, self._verbs.objects_for(self._caller)
+        query = request.query
+        objects = self._verbs.objects_for(self._caller)
         self._columns = objects.columns(target.kind, target.namespace or None)
         if is_true(query.get("watch", "")):
             show = self._watch_renderer(request, target.kind)
-            match, concerned = self._verbs.matcher(self._caller, target, query), self._verbs.concerned(target, query)
-            identity, held = partial(identity_of, target.kind), self._held_pods(request, target)
+            match = self._verbs.matcher(self._caller, target, query)
+            concerned = self._verbs.concerned(target, query)
+            identity = partial(identity_of, target.kind)
+            held = self._held_pods(request, target)
             watch = watches.Watch(objects, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
             return await watches.respond(request, watch, self._backend.closing, self._backend.reset.next)
         if target.name:
@@ -125,11 +130,13 @@ class ObjectRoutes:
     def _held_pods(self, request: web.Request, target: RequestTarget) -> HeldPods | None:
         if target.kind != POD:
             return None
-        store, match = self._sources.store, self._verbs.single_pod_matcher(self._caller, target, request.query)
+        store = self._sources.store
+        match = self._verbs.single_pod_matcher(self._caller, target, request.query)
         return HeldPods(store, match, lambda obj: self._rendered(request, POD, served(self._caller, BARE_POD, obj, store)))
 
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
-        options, delete_options = options_of(request), await body_of(request)
+        options = options_of(request)
+        delete_options = await body_of(request)
         delete_options = _grace(request.query) | (delete_options if isinstance(delete_options, dict) else {})
         if dry_run := delete_options.get("dryRun"):
             if dry_run != ["All"]:
@@ -144,7 +151,8 @@ class ObjectRoutes:
             if target.kind.restarts:
                 return reply(last)
             if is_once(last) and (instance := self._verbs.instance_of(target)) and target.kind == BARE_POD:
-                target, last = replace(target, kind=POD), instance
+                target = replace(target, kind=POD)
+                last = instance
             is_expected = target.kind in (POD, BARE_POD) or (
                 target.kind.anchored and is_waiting(last)
             )  # typed clients read a Pod

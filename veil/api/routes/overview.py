@@ -54,7 +54,8 @@ class OverviewRoutes:
 
     async def _approve_program(self, request: web.Request) -> web.Response:
         assert self._sources.datasets is not None
-        (program, note), name = await _texts(request, "request", "note"), request.match_info["name"]
+        (program, note) = await _texts(request, "request", "note")
+        name = request.match_info["name"]
         by = self._backend.of(request).caller.username
         return reply(await asyncio.to_thread(self._sources.datasets.approve, name, program, by=by, note=note))
 

@@ -56,7 +56,8 @@ async def timed(request: web.Request, handler: Handler) -> web.StreamResponse:
     """
     began_s = time.monotonic()
     response = await handler(request)
-    target, verb = request.get(TARGET), _VERBS.get(request.method)
+    target = request.get(TARGET)
+    verb = _VERBS.get(request.method)
     if target is not None and verb is not None and isinstance(response, web.Response):
         resource = "/".join(part for part in (target.kind.resource.plural, target.subresource) if part)
         verb = "list" if verb == "get" and not target.name else verb

@@ -38,7 +38,8 @@ class ReportRoutes:
 
     async def _list_rounds(self, request: web.Request) -> web.Response:
         assert self._sources.rounds is not None
-        namespace, name = request.match_info["namespace"], request.match_info["name"]
+        namespace = request.match_info["namespace"]
+        name = request.match_info["name"]
         self._verbs.read(self._caller, RequestTarget(kind=WORKLOAD, namespace=namespace, name=name))
         return reply(await rounds.listed(self._sources.rounds, namespace, name))
 

@@ -104,7 +104,8 @@ class Subresources:
         return self._instance(target)
 
     async def _open_session(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
-        instance, user = self._instance_to_enter(target), self._caller.person
+        instance = self._instance_to_enter(target)
+        user = self._caller.person
         if target.subresource == "restart":
             if request.method != "POST":
                 raise not_allowed()
@@ -136,7 +137,8 @@ class Subresources:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
             raise not_allowed()
-        auditor, leaf = self._sources.auditor, request.query.get("leaf", "")
+        auditor = self._sources.auditor
+        leaf = request.query.get("leaf", "")
         if target.subresource == "transcript":
             return reply(await auditor.transcript(target.name, leaf=leaf))
         return reply(await auditor.audit(target.name, leaf=leaf, ask_contract=is_true(request.query.get("contract", ""))))

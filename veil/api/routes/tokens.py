@@ -32,7 +32,8 @@ class TokenRoutes:
 
     async def _create(self, request: web.Request) -> web.Response:
         _refuse_dry_run(request)
-        wish, credential = await message_in(request, TokenWish), request.get(CREDENTIAL)
+        wish = await message_in(request, TokenWish)
+        credential = request.get(CREDENTIAL)
         if credential is not None and credential.user.grants:  # the new one would outlive this one's revocation
             raise Forbidden("a program's token cannot create tokens", hint="sign in as a person, or use the node's own token")
         self._authorizer.check_grant(user_of(request), Grant(wish.role, wish.namespace))
@@ -58,7 +59,8 @@ class TokenRoutes:
         return reply(record.to_api())
 
     def _revocable(self, request: web.Request) -> list[IssuedToken]:
-        user, tokens = user_of(request), self._tokens.valid()
+        user = user_of(request)
+        tokens = self._tokens.valid()
         if user is None:
             return tokens
         namespaces = {token.grant.namespace for token in tokens}

@@ -58,7 +58,8 @@ def person_in(token: str, keys: Sequence[jwk.Key], settings: OidcSettings, now_s
     """Returns the person whom the provider vouches for. Raises Forbidden with the cause."""
     claims = _signed_claims(token, keys)
     _check(claims, settings, now_s)
-    name, groups = claims.get(settings.username_claim), claims.get(settings.groups_claim) or []
+    name = claims.get(settings.username_claim)
+    groups = claims.get(settings.groups_claim) or []
     groups = groups if isinstance(groups, list) else [groups]
     if not _is_name(name):
         raise Forbidden(

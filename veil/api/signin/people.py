@@ -33,7 +33,8 @@ CONFIRM_S = 200.0
 RENEWALS_AT_ONCE = 16
 """A full node renews all its sessions in 40 s if the provider takes 0.3 s for each."""
 
-FROM_ADDRESS, FROM_ALL = Rate(60, 2.0), Rate(240, 8.0)
+FROM_ADDRESS = Rate(60, 2.0)
+FROM_ALL = Rate(240, 8.0)
 """How many requests to the provider strangers can cause. A device code that waits causes one in five seconds."""
 
 _UNLISTED_GROUPS = (
@@ -61,7 +62,8 @@ class People:
 
     async def offer_page(self, redirect_uri: str) -> SignInOffer:
         """Returns the provider's page, which sends the browser on to ``redirect_uri``."""
-        verifier, state = self._random_secret(), self._random_secret()
+        verifier = self._random_secret()
+        state = self._random_secret()
         parameters = {"redirect_uri": redirect_uri, "state": state, "nonce": _nonce(verifier), **_challenge(verifier)}
         return SignInOffer(await self.provider.page(parameters), verifier, state)
 
@@ -88,7 +90,8 @@ class People:
             if proof.device_code and refusal.code in (PENDING, SLOW_DOWN):
                 return SignInResult(waiting=refusal.code)
             raise
-        person, settings = await self.provider.person(provider_tokens.id_token or "", is_fresh=True), self.provider.settings
+        person = await self.provider.person(provider_tokens.id_token or "", is_fresh=True)
+        settings = self.provider.settings
         if not proof.device_code and person.nonce != _nonce(proof.verifier):
             raise Forbidden("the ID token belongs to another sign-in", hint="sign in again")
         session = ProviderSession(

@@ -128,7 +128,8 @@ class OidcProvider:
         self.settings = settings
         self._cache = cache
         self._clock = clock
-        self._trust, self._secret = _trust(settings), _secret(settings)
+        self._trust = _trust(settings)
+        self._secret = _secret(settings)
         self._published: _Published | None = None
         self._keys: list[Key] = []
         self._reading = asyncio.Lock()
@@ -170,7 +171,8 @@ class OidcProvider:
     async def page(self, asked: Mapping[str, str]) -> str:
         """Returns the address at which a browser signs in."""
         addresses = await self._addresses()
-        scope, page = self._scope(addresses), addresses.authorization_endpoint
+        scope = self._scope(addresses)
+        page = addresses.authorization_endpoint
         query = {"response_type": "code", "client_id": self.settings.client_id, "scope": scope, **asked}
         if "offline_access" not in addresses.scopes_supported:
             query["access_type"] = "offline"  # Google gives a refresh token only for this; others ignore it
@@ -214,7 +216,8 @@ class OidcProvider:
                 log.warning("the provider's keys cannot be saved: %s", error)
 
     def _use(self, published: _Published) -> None:
-        self._published, self._keys = published, list(signing_keys(published.keys))
+        self._keys = list(signing_keys(published.keys))
+        self._published = published
 
     async def _post(self, url: str, form: Mapping[str, str], kind: type[T]) -> T:
         """Posts ``form``, and tries each way of proving the client until the provider accepts one.

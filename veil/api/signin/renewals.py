@@ -85,7 +85,8 @@ class SessionRenewals:
 
     async def _trade_token(self, session: ProviderSession) -> None:
         provider_tokens = await self._provider.tokens({"grant_type": "refresh_token", "refresh_token": session.refresh_token})
-        renewed_session, user = replace(session, refresh_token=provider_tokens.refresh_token or session.refresh_token), None
+        renewed_session = replace(session, refresh_token=provider_tokens.refresh_token or session.refresh_token)
+        user = None
         if provider_tokens.id_token:
             try:
                 person = await self._provider.person(provider_tokens.id_token, is_fresh=True)

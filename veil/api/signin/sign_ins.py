@@ -85,8 +85,14 @@ class SignIns:
 
     def _user(self, token: str) -> ApiUser:
         is_session = token.startswith(SESSION_PREFIX)
-        noun, hint = ("session", "run `veil login`") if is_session else ("token", "`veil token create` makes a new one")
-        record, now_s = self.tokens.find(token), self._clock.now_s()
+        if is_session:
+            noun = "session"
+            hint = "run `veil login`"
+        else:
+            noun = "token"
+            hint = "`veil token create` makes a new one"
+        record = self.tokens.find(token)
+        now_s = self._clock.now_s()
         if record is None:
             raise Unauthenticated(f"the {noun} has expired, was revoked, or is another node's", hint=hint)
         if record.expires_s <= now_s:

@@ -151,7 +151,8 @@ class IssuedTokens:
         self, name: str, user: ApiUser, creator: str, lasts_s: float, session: ProviderSession | None
     ) -> tuple[str, IssuedToken]:
         token = (SESSION_PREFIX if session else PROGRAM_PREFIX) + self._random.bytes(SECRET_BYTES).hex()
-        now_s, digest = self._clock.now_s(), _digest(token)
+        now_s = self._clock.now_s()
+        digest = _digest(token)
         record = IssuedToken(
             name=name, digest=digest, user=user, created_by=creator, created_s=now_s, expires_s=now_s + lasts_s, session=session
         )

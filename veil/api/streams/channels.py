@@ -25,7 +25,12 @@ PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 FIRST_PROTOCOL = "channel.k8s.io"
 """Its channel for errors has only the message of a failure, and nothing after a success."""
 
-STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
+STDIN = 0
+STDOUT = 1
+STDERR = 2
+ERROR = 3
+RESIZE = 4
+CLOSE = 255
 """CLOSE (v5) names another channel whose input has ended."""
 
 MESSAGE_MAX_BYTES = 4 * EXEC_CHUNK_MAX_BYTES

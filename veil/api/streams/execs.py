@@ -93,7 +93,8 @@ async def _pass_input(channels: StreamChannels, session: ExecSession) -> None:
 async def _resize(session: ExecSession, text: bytes) -> None:
     try:
         size = json.loads(text)
-        columns, rows = int(size["Width"]), int(size["Height"])
+        columns = int(size["Width"])
+        rows = int(size["Height"])
     except (ValueError, KeyError, TypeError):
         return
     if 0 < columns <= 10_000 and 0 < rows <= 10_000:

@@ -168,7 +168,8 @@ class _Channels:
         async for message in self._socket:
             if message.type is not WSMsgType.BINARY or not message.data:
                 continue
-            channel, data = message.data[0], message.data[1:]
+            channel = message.data[0]
+            data = message.data[1:]
             ended = channel == CLOSE and bool(data)
             index, is_error = divmod(data[0] if ended else channel, 2)
             if index < len(self._carried) and not is_error and (data or ended):
@@ -250,7 +251,8 @@ class _Streams:
         if kind == "error":
             self._errors[request] = frame.stream
         elif kind == "data":
-            carried = self._carried[frame.stream] = _Connection(lambda data: self._send(spdy.data(frame.stream, data)))
+            carried = _Connection(lambda data: self._send(spdy.data(frame.stream, data)))
+            self._carried[frame.stream] = carried
             task = asyncio.create_task(self._carry(carried, frame.stream, self._errors.pop(request), int(port)))
             self._tasks[frame.stream] = task
             task.add_done_callback(lambda _: self._forget(frame.stream))

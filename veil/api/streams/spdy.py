@@ -10,7 +10,12 @@ from typing import NamedTuple
 
 from veil.errors import WireInvalid
 
-DATA, SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY = 0, 1, 2, 3, 6, 7
+DATA = 0
+SYN_STREAM = 1
+SYN_REPLY = 2
+RST_STREAM = 3
+PING = 6
+GOAWAY = 7
 """The kinds of frames. All but DATA are SPDY's numbers of control frames, which leave 0 free."""
 
 FIN = 1
@@ -65,7 +70,8 @@ class Frames:
         self._buffer += data
         while len(self._buffer) >= 8:
             first, sized = struct.unpack_from(">II", self._buffer)
-            flags, size = sized >> 24, sized & 0xFFFFFF
+            flags = sized >> 24
+            size = sized & 0xFFFFFF
             if size > FRAME_MAX_BYTES:
                 raise WireInvalid(f"a frame of {size} bytes, FRAME_MAX_BYTES is {FRAME_MAX_BYTES}")
             if len(self._buffer) < 8 + size:
@@ -89,7 +95,8 @@ class Frames:
         block = self._inflate.decompress(packed, HEADERS_MAX_BYTES)
         if self._inflate.unconsumed_tail:
             raise WireInvalid(f"headers over HEADERS_MAX_BYTES={HEADERS_MAX_BYTES}")
-        texts, offset = [], 4
+        texts = []
+        offset = 4
         for _ in range(2 * struct.unpack_from(">I", block)[0]):
             (size,) = struct.unpack_from(">I", block, offset)
             texts.append(block[offset + 4 : offset + 4 + size].decode())

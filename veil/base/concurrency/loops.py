@@ -75,7 +75,8 @@ class Backoff:
 
 async def restart_on_error(name: str, work: Callable[[], Awaitable[None]]) -> None:
     """Runs ``work()``, and again whenever it raises. Returns when it returns."""
-    backoff, loop = Backoff(), asyncio.get_running_loop()
+    backoff = Backoff()
+    loop = asyncio.get_running_loop()
     while True:
         began_s = loop.time()
         try:
@@ -96,7 +97,8 @@ async def cleanup_timeout(delay_s: float) -> AsyncIterator[None]:
 
     In such a task, Python before 3.11.3 raises CancelledError in place of TimeoutError, and Debian 12 has 3.11.2.
     """
-    task, limit = asyncio.current_task(), asyncio.timeout(delay_s)
+    task = asyncio.current_task()
+    limit = asyncio.timeout(delay_s)
     assert task is not None
     cancellations_before = task.cancelling()
     try:

@@ -48,7 +48,9 @@ class NamespaceSlots:
     @contextlib.asynccontextmanager
     async def hold(self, namespace: str | bytes, *, at_most_s: float, urgent: bool = False) -> AsyncIterator[None]:
         """Waits for a slot, and holds it. After holding it ``at_most_s``, it cancels the block and raises DeadlineExceeded."""
-        asker, granted, deadline = self._askers.setdefault(namespace, _Asker()), asyncio.Event(), None
+        asker = self._askers.setdefault(namespace, _Asker())
+        granted = asyncio.Event()
+        deadline = None
         queue = asker.urgent if urgent else asker.plain
         queue.append(granted)
         try:

@@ -171,7 +171,8 @@ class WorkQueue(Generic[K]):
 
     def _note_failure(self, key: K, error: Exception) -> float:
         backoff = self._failing.setdefault(key, Backoff(self._retry.first_s, self._retry.most_s, random=self._random))
-        pause_s, log_format = backoff.failed(), "%s: %s failed %d times: %s"
+        pause_s = backoff.failed()
+        log_format = "%s: %s failed %d times: %s"
         if isinstance(error, VeilError):
             log.warning(log_format, self.name, getattr(key, "text", key), backoff.failures, f"{error.reason}: {error.message}")
         else:

@@ -25,7 +25,10 @@ from typing import Any
 EXIT_UNCONFINED = 125
 """The exit code if the program was not started."""
 
-CHOWN, DAC_OVERRIDE, FOWNER, FSETID = 0, 1, 3, 4
+CHOWN = 0
+DAC_OVERRIDE = 1
+FOWNER = 3
+FSETID = 4
 """The capabilities that a plan may keep. None of them lets a program make devices, mount, or leave a changed root."""
 
 TMP_MIB = 256
@@ -33,10 +36,23 @@ TMP_MIB = 256
 
 _SYSTEM = ("/usr", "/bin", "/lib", "/lib64", "/etc/ld.so.cache")
 _DEVICES = ("/dev/null", "/dev/urandom")
-_NEW_MOUNTS, _NEW_NAME, _NEW_USERS, _NEW_PROCESSES, _NEW_NETWORK = 0x20000, 0x4000000, 0x10000000, 0x20000000, 0x40000000
-_RDONLY, _NOSUID, _NODEV, _NOEXEC, _REMOUNT, _BIND, _RECURSIVE, _PRIVATE = 1, 2, 4, 8, 32, 0x1000, 0x4000, 0x40000
-_PR_SET_PDEATHSIG, _PR_SET_NO_NEW_PRIVS = 1, 38
-_SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
+_NEW_MOUNTS = 0x20000
+_NEW_NAME = 0x4000000
+_NEW_USERS = 0x10000000
+_NEW_PROCESSES = 0x20000000
+_NEW_NETWORK = 0x40000000
+_RDONLY = 1
+_NOSUID = 2
+_NODEV = 4
+_NOEXEC = 8
+_REMOUNT = 32
+_BIND = 0x1000
+_RECURSIVE = 0x4000
+_PRIVATE = 0x40000
+_PR_SET_PDEATHSIG = 1
+_PR_SET_NO_NEW_PRIVS = 38
+_SIOCSIFFLAGS = 0x8914
+_IFF_UP = 1
 _CAPABILITY_VERSION = 0x20080522
 
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -64,7 +80,8 @@ def _bind(source: str, target: str, flags: int) -> None:
 
 
 def _enter_namespaces() -> None:
-    user, group = os.geteuid(), os.getegid()
+    user = os.geteuid()
+    group = os.getegid()
     _call("unshare", _NEW_MOUNTS | _NEW_NAME | _NEW_PROCESSES | _NEW_NETWORK | (_NEW_USERS if user else 0))
     if user:
         for name, text in (("setgroups", "deny"), ("uid_map", f"{user} {user} 1"), ("gid_map", f"{group} {group} 1")):

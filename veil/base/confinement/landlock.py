@@ -37,15 +37,37 @@ ALLOWED = {
 """A program may make these system calls, by their numbers on x86_64. It may also read its limits."""
 # fmt: on
 
-_PRLIMIT, _CREATE_RULESET, _ADD_RULE, _RESTRICT_SELF = 302, 444, 445, 446
-_ASK_VERSION = _BENEATH = 1
-_EXECUTE, _WRITE, _READ, _LIST, _REMOVE, _MAKE, _TRUNCATE = 1, 2, 4, 8, 0x30, 0x180, 0x4000
-_FIRST_RIGHTS, _SIGNALS = 0x1FFF, 2
-_TRUNCATE_VERSION, _SIGNALS_VERSION = 3, 6
-_PR_SET_PDEATHSIG, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 1, 22, 38, 2
-_CAPABILITY_VERSION, _X86_64 = 0x20080522, 0xC000003E
-_LOAD, _IF_EQUAL, _RETURN, _ALLOW, _FAIL = 0x20, 0x15, 0x06, 0x7FFF0000, 0x50000
-_NUMBER, _ARCHITECTURE, _THIRD = 0, 4, 32
+_PRLIMIT = 302
+_CREATE_RULESET = 444
+_ADD_RULE = 445
+_RESTRICT_SELF = 446
+_ASK_VERSION = 1
+_BENEATH = 1
+_EXECUTE = 1
+_WRITE = 2
+_READ = 4
+_LIST = 8
+_REMOVE = 0x30
+_MAKE = 0x180
+_TRUNCATE = 0x4000
+_FIRST_RIGHTS = 0x1FFF
+_SIGNALS = 2
+_TRUNCATE_VERSION = 3
+_SIGNALS_VERSION = 6
+_PR_SET_PDEATHSIG = 1
+_PR_SET_SECCOMP = 22
+_PR_SET_NO_NEW_PRIVS = 38
+_MODE_FILTER = 2
+_CAPABILITY_VERSION = 0x20080522
+_X86_64 = 0xC000003E
+_LOAD = 0x20
+_IF_EQUAL = 0x15
+_RETURN = 0x06
+_ALLOW = 0x7FFF0000
+_FAIL = 0x50000
+_NUMBER = 0
+_ARCHITECTURE = 4
+_THIRD = 32
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -91,7 +113,9 @@ def _filter_calls() -> None:
     """
     if os.uname().machine != "x86_64":
         raise OSError("the filter of system calls is written for x86_64")
-    allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)  # libraries then try an older call
+    # libraries then try an older call
+    allow = (_RETURN, 0, 0, _ALLOW)
+    refuse = (_RETURN, 0, 0, _FAIL | errno.ENOSYS)
     rules = [(_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 1, 0, _X86_64), refuse, (_LOAD, 0, 0, _NUMBER)]
     for number in ALLOWED.values():
         rules += [(_IF_EQUAL, 0, 1, number), allow]

@@ -47,7 +47,8 @@ class _Ids:
         return int.from_bytes(self.round)
 
     def generate_span_id(self) -> int:
-        span_id, self.next_span = self.next_span or random.getrandbits(64) or 1, None
+        span_id = self.next_span or random.getrandbits(64) or 1
+        self.next_span = None
         return span_id
 
     def is_trace_id_random(self) -> bool:
@@ -68,7 +69,8 @@ class Spans:
         ended_ns = time.time_ns()
         began_ns = ended_ns - round(ended.took_s * 1000) * NS_IN_MS
         root_span_id = int.from_bytes(hashlib.sha256(ended.round).digest()[:SPAN_ID_BYTES])
-        self._ids.round, self._ids.next_span = ended.round, root_span_id if ended.role == "coordinator" else None
+        self._ids.round = ended.round
+        self._ids.next_span = root_span_id if ended.role == "coordinator" else None
         parent_context = None
         if ended.role != "coordinator":
             flags = trace.TraceFlags(trace.TraceFlags.SAMPLED)
@@ -76,7 +78,8 @@ class Spans:
             parent_context = trace.set_span_in_context(trace.NonRecordingSpan(root_span))
         attributes = {f"veil.{name}": value for name, value in {"role": ended.role, **ended.facts}.items()}
         span = self._tracer.start_span(f"round, {ended.role}", parent_context, start_time=began_ns, attributes=attributes)
-        round_context, step_start_ns = trace.set_span_in_context(span), began_ns
+        round_context = trace.set_span_in_context(span)
+        step_start_ns = began_ns
         for step, after_ms in sorted(ended.steps_ms.items(), key=lambda step_and_ms: step_and_ms[1]):
             step_end_ns = began_ns + after_ms * NS_IN_MS
             self._tracer.start_span(step, round_context, start_time=step_start_ns).end(step_end_ns)

@@ -27,7 +27,8 @@ def begin(endpoint: str, node: str) -> None:
             hint="install Veil from its repository with the extra: pip install 'veil[traces] @ git+URL@RELEASE'",
         ) from error
     spans = Spans(exporter(endpoint), node)
-    _tell, _close = spans.record_round, spans.close
+    _tell = spans.record_round
+    _close = spans.close
 
 
 def end() -> None:
@@ -35,7 +36,8 @@ def end() -> None:
     global _tell, _close
     if _close is not None:
         _close()
-    _tell = _close = None
+    _tell = None
+    _close = None
 
 
 def round_ended(round: bytes, role: str, took_s: float, steps_ms: Mapping[str, int], **facts: str | int) -> None:

@@ -76,6 +76,7 @@ def _fits(entry: str, server: Server, address: IpAddress | None) -> bool:
     try:
         network = ip_network(entry, strict=False)
     except ValueError:
-        name, wanted = str(server), entry.lower().rstrip(".")
+        name = str(server)
+        wanted = entry.lower().rstrip(".")
         return server.address is None and (name.endswith(wanted[1:]) if wanted.startswith("*.") else name == wanted)
     return address is not None and plain(address) in network

@@ -17,7 +17,8 @@ IPV6_ROUTES = Path("/proc/net/ipv6_route")
 LOOPBACK = "127.0.0.1"
 
 _SIOCGIFADDR = 0x8915
-_RTF_GATEWAY, _RTF_CACHE = 0x2, 0x1000000
+_RTF_GATEWAY = 0x2
+_RTF_CACHE = 0x1000000
 
 
 class Route(NamedTuple):

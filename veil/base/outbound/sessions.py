@@ -72,7 +72,8 @@ class Requests:
     ) -> AsyncIterator[ServerAnswer]:
         """Asks ``url`` exactly as it is written. Raises Forbidden for a server that is not admitted, and RequestFailed."""
         try:
-            exact_url, proxy = URL(url, encoded=True), proxy_for(url)
+            exact_url = URL(url, encoded=True)
+            proxy = proxy_for(url)
             server = Server(exact_url.raw_host or "")
         except ValueError as error:
             raise Forbidden("a server's address is not a URL", hint="check its host and its port") from error

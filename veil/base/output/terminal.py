@@ -52,7 +52,8 @@ class TerminalWriter:
         self._console.print(Text(" ").join(map(_text, parts)), soft_wrap=soft_wrap)
 
     def table(self, table: BoxedTable) -> None:
-        title, caption = _text(StyledText(table.title, "bold")), _text(StyledText(table.caption, "dim italic"))
+        title = _text(StyledText(table.title, "bold"))
+        caption = _text(StyledText(table.caption, "dim italic"))
         rich_table = Table(title=title, caption=caption, title_justify="left", caption_justify="left", show_lines=table.lines)
         for index, column in enumerate(table.columns):
             rich_table.add_column(_text(column), no_wrap=index < table.unwrapped)

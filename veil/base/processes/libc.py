@@ -11,7 +11,8 @@ _LIBRARY = ctypes.CDLL(None, use_errno=True)
 """The library is opened once: each opening defines a class, which takes longer than most calls, and a start makes some twenty."""
 
 _MFD_CLOEXEC = 1
-_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
+_PIDFD_SEND_SIGNAL = 424
+_PIDFD_OPEN = 434
 """These numbers are the same on x86-64 and arm64. glibc has the functions only from 2.36 on."""
 
 

@@ -35,7 +35,9 @@ TRIM_IDLE_AFTER_S = 5.0
 A trim takes some milliseconds, and the process then needs as many to get its libraries' pages back.
 """
 
-_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
+_M_TRIM_THRESHOLD = -1
+_M_MMAP_THRESHOLD = -3
+_M_ARENA_MAX = -8
 _MADV_DONTNEED = 4
 _AUTHORITIES = "SSL_CERT_FILE"
 
@@ -98,22 +100,26 @@ class TrimAtRest:
     def __init__(self, used_s: Callable[[], float] = time.process_time, act: Callable[[], None] = trim) -> None:
         self._used_s = used_s
         self._act = act
-        self._looked_s = self._trimmed_s = used_s()
+        self._looked_s = used_s()
+        self._trimmed_s = self._looked_s
         self._has_worked = True
 
     async def look(self) -> None:
-        before_s, self._looked_s = self._looked_s, self._used_s()
+        before_s = self._looked_s
+        self._looked_s = self._used_s()
         if self._looked_s - before_s >= RESTING_SHARE * REST_S:
             self._has_worked = True
         elif self._looked_s - self._trimmed_s >= (TRIM_AFTER_S if self._has_worked else TRIM_IDLE_AFTER_S):
-            self._trimmed_s, self._has_worked = self._looked_s, False
+            self._trimmed_s = self._looked_s
+            self._has_worked = False
             self._act()
 
 
 def unchanged_files(smaps: str) -> list[tuple[int, int]]:
     """Returns the read-only mappings in ``smaps`` whose pages are all unchanged pages of a file."""
     unchanged: list[tuple[int, int]] = []
-    mapping, is_read_only_file = (0, 0), False
+    mapping = (0, 0)
+    is_read_only_file = False
     for line in smaps.splitlines():
         if header := _MAPPING.fullmatch(line):
             start, end, permissions, name = header.groups()

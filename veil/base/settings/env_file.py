@@ -54,9 +54,11 @@ def read(path: Path, known: Collection[str]) -> EnvFile:
 
 def parse(text: str, path: Path, known: Collection[str]) -> EnvFile:
     """Returns what ``text`` says. Its sentences name ``path``."""
-    found, above = EnvFile(), ""
+    found = EnvFile()
+    above = ""
     for number, raw in enumerate(text.splitlines(), 1):
-        line, place = raw.replace("\ufeff", "").strip(), f"{path}:{number}"
+        line = raw.replace("\ufeff", "").strip()
+        place = f"{path}:{number}"
         if not line or line.startswith("#"):
             above = name[1] if (name := _COMMENTED_OUT.match(line)) else above
         elif assignment := _ASSIGNMENT.fullmatch(line):
@@ -78,7 +80,8 @@ def closest_setting(word: str, known: Collection[str]) -> str:
 
 def with_values(text: str, values: Mapping[str, str]) -> str:
     """Returns a file's ``text`` with these settings changed or added, and all other lines as they are."""
-    lines, missing = [], dict(values)
+    lines = []
+    missing = dict(values)
     for line in text.replace("\ufeff", "").splitlines():
         assignment = _ASSIGNMENT.fullmatch(line.strip())
         if assignment is None or (name := assignment["name"]) not in values:
@@ -122,7 +125,8 @@ def _assign(found: EnvFile, place: str, name: str, value: str) -> None:
             found.refused.append(f"{said}, and would lift that limit: keep one line, with all that you mean")
         else:
             found.ignored.append(f"{said}: remove one of the lines")
-    found.values[name], found.places[name] = value, place
+    found.values[name] = value
+    found.places[name] = place
 
 
 def _lifts(name: str, before: str, after: str) -> bool:

@@ -66,7 +66,8 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
     logging.basicConfig(level=logging.INFO, handlers=[handler])
 
     async def until_stopped() -> None:
-        task, stop_requested = asyncio.create_task(service.run()), asyncio.Event()
+        task = asyncio.create_task(service.run())
+        stop_requested = asyncio.Event()
 
         async def stop() -> None:
             await stop_requested.wait()

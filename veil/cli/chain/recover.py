@@ -73,7 +73,8 @@ async def _step(file: Path, names: tuple[set[str], set[str]], directory: Path, s
     if await recovery.is_applied(removal):
         await recovery.check_effect(*names)
         return "this machine has applied the file already"
-    (lost, returning), (signed, needed) = await recovery.names(removal), await recovery.tally(removal)
+    (lost, returning) = await recovery.names(removal)
+    (signed, needed) = await recovery.tally(removal)
     effects = [f"removes the validator of {name}" for name in sorted(lost)]
     effects += [f"lets {name} validate again" for name in sorted(returning)]
     if (any(names) or len(signed) < needed) and names != (lost, returning):

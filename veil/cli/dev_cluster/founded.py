@@ -66,7 +66,8 @@ async def up_founded(layout: Layout, plan: DevPlan, steps: Steps) -> None:
 
 
 async def _found(terminals: "_Terminals", steps: Steps) -> None:
-    founder, *joiners = members = ORGANISATIONS
+    founder, *joiners = ORGANISATIONS
+    members = ORGANISATIONS
     with steps.step(f"{founder}$ veil found {CLUSTER}"):
         await terminals.run(founder, "found", CLUSTER, "--organisation", founder, *terminals.machine_options(founder))
     for name in joiners:
@@ -102,7 +103,8 @@ class _Terminals:
             stderr=subprocess.PIPE,
         )
         assert process.stderr is not None
-        screen, log = [], self.layout.root / "founding.log"
+        screen = []
+        log = self.layout.root / "founding.log"
         try:
             self.record.put(record_of(f"{name}/command", process.pid))
             self.layout.save(self.record)
@@ -142,8 +144,11 @@ class _Terminals:
 
 def _complete_record(layout: Layout) -> ClusterRecord:
     """Records what the commands have made."""
-    record, settings = layout.existing(), load_settings(layout.node(ORGANISATIONS[0]), {})
-    record.rpc_url, record.contract, record.contract_block = settings.rpc_urls[0], settings.contract, settings.contract_block
+    record = layout.existing()
+    settings = load_settings(layout.node(ORGANISATIONS[0]), {})
+    record.rpc_url = settings.rpc_urls[0]
+    record.contract = settings.contract
+    record.contract_block = settings.contract_block
     for node in record.nodes:
         node.peer_id = peer_id_text(Identity.load(layout.node(node.name) / "peer.key").peer_id)
         node.operator = LocalSigner.load(layout.node(node.name) / "operator.key").address

@@ -49,7 +49,8 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     terminal = TerminalWriter(sys.stdout)
     terminal.table(_leaves(instances, events))
     terminal.table(_parts(envelope, demand, epoch, blobs))
-    threshold, committee = epoch.threshold, len(epoch.committee)
+    threshold = epoch.threshold
+    committee = len(epoch.committee)
     terminal.table(
         parties(
             public_template=not decoded_envelope.template,

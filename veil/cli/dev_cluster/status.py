@@ -14,7 +14,12 @@ def status_of(layout: Layout) -> dict[str, Any]:
     """Returns what `-o json` prints. ``chain`` is anvil, or the founder's part of the members' chain. Raises NotFound."""
     record = layout.existing()
     pids = {process.role: process.pid for process in record.processes if is_alive(process)}
-    kind, role = ("members", f"{ORGANISATIONS[0]}/chain") if layout.has_members_chain else ("anvil", "chain")
+    if layout.has_members_chain:
+        kind = "members"
+        role = f"{ORGANISATIONS[0]}/chain"
+    else:
+        kind = "anvil"
+        role = "chain"
     return {
         "directory": str(layout.root),
         "founded": layout.is_founded,

@@ -97,7 +97,8 @@ async def _chain(layout: Layout, record: ClusterRecord, members: list[_Member]) 
     for account in [signer.address, *(member.operator.address for member in members)]:
         await chain.fund(account, FUNDS_ETHER)
     contract, block = await deploy_registry(chain.rpc_url, signer, signer.address)
-    record.contract, record.contract_block = contract, block
+    record.contract = contract
+    record.contract_block = block
     layout.save(record)
     admin = RegistryChain(chain.rpc_url, contract, signer)
     await admin.start()

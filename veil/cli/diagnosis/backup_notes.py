@@ -9,8 +9,10 @@ from veil.model.manifest.claims import claims_of
 def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
     """Yields a line for each claim of the replica. ``claims`` are those of its namespace."""
     for claim in [candidate for candidate in claims if candidate["metadata"]["name"] in claims_of(workload, replica)]:
-        name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
-        backups, option = ((claim.get("status") or {}).get("veilBackup"), "" if namespace == "default" else f" -n {namespace}")
+        name = claim["metadata"]["name"]
+        namespace = claim["metadata"]["namespace"]
+        backups = (claim.get("status") or {}).get("veilBackup")
+        option = "" if namespace == "default" else f" -n {namespace}"
         if not backups:
             yield f"this node knows of no backups of pvc/{name}"
         elif (backups.get("restore") or {}).get("phase") == "Restoring":

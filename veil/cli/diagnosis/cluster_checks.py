@@ -75,7 +75,8 @@ async def of_namespace(namespace: NamespaceObjects, name: str, settings: Kuberne
     """
     missing = await missing_rights(namespace, name)
     for right in missing:
-        level, message = Level.WARN if right.optional else Level.FAIL, f"the node needs to {right.text}, to {right.purpose}"
+        level = Level.WARN if right.optional else Level.FAIL
+        message = f"the node needs to {right.text}, to {right.purpose}"
         yield CheckResult("rights", level, message, ADVICE["RightsGiven"])
     if not missing:
         yield CheckResult("rights", Level.OK, "the node has all that it needs")
@@ -137,7 +138,8 @@ async def _check_priority_class(
     namespace: NamespaceObjects, settings: KubernetesSettings, name: str, options: str, judge: Callable[[Obj], tuple[Level, str]]
 ) -> CheckResult:
     """Checks a PriorityClass by a dry run of a pod, since a Role cannot allow reading the class itself."""
-    check, command = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
+    check = f"priority class {name}"
+    command = f"kubectl create priorityclass {name} {options}"
     try:
         try:
             pod = await namespace.create(PODS, _pod_of_class(name, NOTHING, settings), dry_run=True)  # a full quota admits it

@@ -95,7 +95,8 @@ def _check_runtime_class(name: str, runtime: str) -> CheckResult:
     is_shim = bool(runtime) and not runtime.startswith("/")
     if is_shim:
         program = "containerd-shim-" + runtime.removeprefix("io.containerd.").replace(".", "-")
-    path, check = shutil.which(program, path=search_path()), f"runtime class {name}"
+    path = shutil.which(program, path=search_path())
+    check = f"runtime class {name}"
     if path is None:
         return CheckResult(check, Level.FAIL, f"{program} is not there", "install it, or remove the class from VEIL_RUNTIMES")
     if is_shim:

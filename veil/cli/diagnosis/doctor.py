@@ -76,7 +76,8 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
         config = connection.config() if directory is None else unix_config(directory.expanduser().resolve() / "api.sock")
         with BlockingClient(config) as client:
             version = client.version()["gitVersion"]
-            nodes, epochs = client.list(NODES)["items"], []
+            nodes = client.list(NODES)["items"]
+            epochs = []
             with suppress(Forbidden, NotFound):  # a role may read only Nodes, and 0.1.0 has no KeyEpochs
                 epochs = client.list(KEYEPOCHS)["items"]
             block_results = list(block_checks.findings(client))

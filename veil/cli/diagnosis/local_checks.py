@@ -164,7 +164,9 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Chec
     ]
     try:
         chain_id, code, newest, final = await rpc.batch(calls)
-        chain_number, is_deployed, block = int(chain_id.value(str), 16), code.value(str) != "0x", newest.value(Header)
+        chain_number = int(chain_id.value(str), 16)
+        is_deployed = code.value(str) != "0x"
+        block = newest.value(Header)
     except ChainUnavailable as error:
         return [CheckResult("chain", Level.FAIL, error.message, error.hint)]
     finally:

@@ -30,8 +30,11 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
         return
     if settings.pod_network is not None:
         yield _check_pod_network(settings.pod_network, settings.network_subnet, table)
-    root, subnet, all_routes = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]
-    own_interfaces, bridge = interfaces(root), bridge_name(root)
+    root = settings.directory / "networks"
+    subnet = settings.network_subnet
+    all_routes = [*routes(table.read_text())]
+    own_interfaces = interfaces(root)
+    bridge = bridge_name(root)
     overlapping = [route for route in all_routes if route.interface not in own_interfaces and route.to.overlaps(subnet)]
     others = [f"{route.to} ({route.interface})" for route in overlapping]
     if not others:

@@ -23,7 +23,8 @@ def way_out(workload: Obj, reason: str) -> str:
 
 def affinity_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     """Yields why each term of the nodeAffinity matches no Active node, unless some node matches."""
-    affinity, labels = affinity_of(placement), [_labels(node) for node in _active(nodes)]
+    affinity = affinity_of(placement)
+    labels = [_labels(node) for node in _active(nodes)]
     if not labels or any(matches(affinity, node_labels) for node_labels in labels):
         return
     for term in affinity:
@@ -42,7 +43,9 @@ def apart_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     domains = {"Region": len({labels.get(_REGION_LABEL, "") for labels in matching}), "Node": len(matching)}
     rules = [*([{"by": "Node"}] if placement.get("antiAffinity") else []), *(placement.get("apart") or ())]
     for rule in (rule for rule in rules if not rule.get("preferred")):
-        noun, skew, count = rule["by"].lower(), rule.get("maxSkew", 0), domains.get(rule["by"])
+        noun = rule["by"].lower()
+        skew = rule.get("maxSkew", 0)
+        count = domains.get(rule["by"])
         allows = f"at most {skew} more than the emptiest" if skew else "at most one replica"
         count_note = "" if count is None else f", and the matching nodes make {count} {noun}{'' if count == 1 else 's'}"
         yield f"each {noun} may have {allows}{count_note}"

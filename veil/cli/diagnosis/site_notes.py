@@ -35,7 +35,8 @@ def dataset_notes(workload: Obj, nodes: list[Obj]) -> Iterator[str]:
 
 
 def _refused(refusal: SiteRefusal, needs: MachineNeeds, datasets: Sequence[str], owner: str) -> str:
-    image, dataset_names = _image(refusal, needs), " and ".join(datasets) or "its dataset"
+    image = _image(refusal, needs)
+    dataset_names = " and ".join(datasets) or "its dataset"
     return {
         SiteRule.IMAGE_NOT_APPROVED: f"has not approved the image {image} for {dataset_names}",
         SiteRule.IMAGE_NOT_SIGNED: f"finds no signature of a signer that it trusts on the image {image}",

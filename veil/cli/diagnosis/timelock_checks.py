@@ -36,7 +36,12 @@ async def _findings(directory: Path) -> list[CheckResult]:
         async for result in _check_governance(chain, settings.contract_block):
             results.append(result)
     except VeilError as error:
-        check, subject = ("registry", "its rules") if results else ("scheduled", "what is scheduled")
+        if results:
+            check = "registry"
+            subject = "its rules"
+        else:
+            check = "scheduled"
+            subject = "what is scheduled"
         results.append(CheckResult(check, Level.WARN, f"{subject} cannot be read: {error.message}", error.hint))
     finally:
         await chain.close()

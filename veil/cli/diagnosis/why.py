@@ -145,7 +145,8 @@ def of_instance(instance: Obj) -> list[Diagnosis]:
     """
     status = instance.get("status") or {}
     conditions = {entry["type"]: entry for entry in conditions_of(instance)}
-    placed, ready = conditions.pop("Placed", {}), conditions.pop("Ready", {})
+    placed = conditions.pop("Placed", {})
+    ready = conditions.pop("Ready", {})
     main_condition = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
     reason = str(main_condition[1].get("reason") or status.get("reason") or "")
     diagnoses = [_diagnosis("Instance", instance, main_condition[0], main_condition[1] | {"reason": reason})]
@@ -254,7 +255,8 @@ def of_keys(nodes: list[Obj]) -> Diagnosis:
 
 
 def _diagnosis(kind: str, obj: Obj, condition: str, entry: StatusCondition) -> Diagnosis:
-    message, status = entry.get("message") or "", obj.get("status") or {}
+    message = entry.get("message") or ""
+    status = obj.get("status") or {}
     if kind == "Instance" and not message:
         message = status.get("message") or ""
     since = entry.get("lastTransitionTime") or ""
@@ -272,7 +274,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     from veil.model.wire.site_rules import refusals_in
 
     if refusals_in(diagnosis.message):
-        workload, owner = _workload_of(client, where, diagnosis), _owner_of(client, where)
+        workload = _workload_of(client, where, diagnosis)
+        owner = _owner_of(client, where)
         return diagnosis._replace(notes=tuple(site_notes(diagnosis.message, workload, owner, client.list(NODES)["items"])))
     if diagnosis.kind == "Workload" and diagnosis.reason == "NoneReady":  # a DaemonSet without a site has no Instance
         return diagnosis._replace(notes=tuple(dataset_notes(_workload_of(client, where, diagnosis), client.list(NODES)["items"])))
@@ -290,7 +293,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause is Cause.IMAGE:
         return diagnosis._replace(notes=tuple(image_notes(diagnosis.message)))
     if diagnosis.cause is Cause.NO_CANDIDATE:
-        placement, nodes = _placement_of(client, where, diagnosis), client.list(NODES)["items"]
+        placement = _placement_of(client, where, diagnosis)
+        nodes = client.list(NODES)["items"]
         notes = [
             *label_notes(placement.get("nodeSelector") or {}, nodes, placement.get("nodeAffinity") or ()),
             *affinity_notes(placement, nodes),
@@ -302,10 +306,12 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         ]
         return diagnosis._replace(notes=tuple(notes))
     if diagnosis.cause is Cause.NONE_FITS:
-        placement, nodes = _placement_of(client, where, diagnosis), client.list(NODES)["items"]
+        placement = _placement_of(client, where, diagnosis)
+        nodes = client.list(NODES)["items"]
         return diagnosis._replace(notes=(*apart_notes(placement, nodes), *cluster_notes(nodes)))
     if diagnosis.cause is Cause.LEAVE_NEEDED:
-        placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
+        placement = _placement_of(client, where, diagnosis)
+        owner = _owner_of(client, where)
         nodes = client.list(NODES)["items"]
         organisation_notes = _organisation_notes(client, where, placement, nodes)
         return diagnosis._replace(
@@ -341,7 +347,8 @@ def _with_cordons(client: "BlockingClient", where: str, diagnoses: list[Diagnosi
         return diagnoses
     notes = []
     for instance in instances:
-        name, status = instance["metadata"]["name"], instance.get("status") or {}
+        name = instance["metadata"]["name"]
+        status = instance.get("status") or {}
         subject = name if first.kind == "Instance" else instance["spec"].get("workload")
         if subject in first.subjects and status.get("phase") == "Running" and status.get("node") in cordoned:
             notes.append(f"{name} runs on {status['node']}, which is cordoned: its operator may be waiting for it to move")
@@ -359,7 +366,8 @@ def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> li
         return diagnoses
     if node is None:
         return diagnoses
-    standstill, with_advice = _diagnosis("Node", node, BLOCKS_COME, standstill_condition([node])), []
+    standstill = _diagnosis("Node", node, BLOCKS_COME, standstill_condition([node]))
+    with_advice = []
     for diagnosis in diagnoses:
         waits = diagnosis.cause in (Cause.IN_PROGRESS, Cause.NODE_LOST) and diagnosis.condition in ("Placed", "Progressing")
         is_stuck = waits and standstill.reason == WORKLOADS_WAIT
@@ -458,7 +466,8 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     for node in nodes if place else ():
         status = node.get("status") or {}
         if is_at(place, parse_peer_id(status["peerID"])):
-            name, reachable = node["metadata"]["name"], find_condition(node, "Reachable")
+            name = node["metadata"]["name"]
+            reachable = find_condition(node, "Reachable")
             note = (
                 "" if reachable.get("status") == "True" else f", which is not reached from here ({reachable.get('reason', '')})"
             )
@@ -478,7 +487,8 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
 
     named_count = 0
     for node in nodes:
-        status, labels = node.get("status") or {}, node["metadata"].get("labels") or {}
+        status = node.get("status") or {}
+        labels = node["metadata"].get("labels") or {}
         matches = status.get("phase") == "Active" and selects_node(placement, labels)
         if matches and status.get("operator") != owner and labels.get(LEAVE_LABEL) != GIVEN and named_count < NAMED_MAX:
             named_count += 1
@@ -534,7 +544,8 @@ def mark_notes(nodes: list[Obj]) -> Iterator[str]:
 def node_notes(nodes: list[Obj]) -> Iterator[str]:
     """Yields nodes that are not reached from here, and parts of this node that do not work."""
     for node in nodes:
-        name, status = node["metadata"]["name"], node.get("status") or {}
+        name = node["metadata"]["name"]
+        status = node.get("status") or {}
         for entry in conditions_of(node):
             if entry["type"] == "Reachable" and entry["status"] != "True" and status.get("phase") in ("Active", "Cordoned"):
                 yield f"{name} is not reached from here ({entry.get('reason', '')})"

@@ -32,7 +32,8 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
 
 
 def _check_namespace(namespace: Obj, objects: list[Obj]) -> Iterator[CheckResult]:
-    name, level = namespace["metadata"]["name"], level_of(namespace) or BASELINE
+    name = namespace["metadata"]["name"]
+    level = level_of(namespace) or BASELINE
     violators = [f"{_kind_and_name(obj)} ({', '.join(faults)})" for obj in objects if (faults := violations(obj, level))]
     if violators:
         yield CheckResult(

@@ -106,7 +106,8 @@ async def _deploy(machine: "NewMachine") -> None:
     from veil.cluster.members_chain.founding import make_genesis, prepare
     from veil.node.founding.answers import key_file
 
-    directory, answers = machine.directory, machine.answers
+    directory = machine.directory
+    answers = machine.answers
     deployer = LocalSigner.load(key_file(directory, "deployer.key"))
     founder = Founder(name=answers.name, identity=machine.identity, account=machine.account.address)
     if rpc := answers.rpc:

@@ -136,13 +136,15 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
     from veil.node.founding.reception import ask_inviter
     from veil.node.founding.words import six_words
 
-    note, host = machine.steps.note, machine.answers.address
+    note = machine.steps.note
+    host = machine.answers.address
     request = await sign_request(line.terms, ticket=line.ticket, identity=machine.identity, account=machine.account, host=host)
     progress: JoinProgress | None = None
 
     async def missing_approvals() -> str:
         nonlocal progress
-        previous, progress = progress, await ask_inviter(line, request)
+        previous = progress
+        progress = await ask_inviter(line, request)
         if previous is None:
             note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
             note(f"members: {', '.join(progress.organisations)}")

@@ -229,7 +229,8 @@ class NewMachine:
 
     async def _has_invited_block(self) -> bool:
         """True if the chain here is the one that the six words stand for. A later recovery names a block of its own."""
-        line, genesis = self.answers.line, files.ChainFiles(self.directory).read_genesis()
+        line = self.answers.line
+        genesis = files.ChainFiles(self.directory).read_genesis()
         if isinstance(line, CheckpointLine) and line.genesis == genesis.digest:
             return await has_reached(self.directory, line.checkpoint)
         return True
@@ -257,7 +258,8 @@ class NewMachine:
 
     async def make_kubeconfig(self) -> None:
         """Makes the organisation's namespace if that is missing, and a kubeconfig for it."""
-        name, cluster = self.answers.organisation, self.answers.charter.cluster
+        name = self.answers.organisation
+        cluster = self.answers.charter.cluster
 
         async def attempt() -> str:
             is_own = self.kind is JoinKind.NODE or await self._complete_namespace()
@@ -277,7 +279,8 @@ class NewMachine:
 
         It asks the registry, because a restored node shows the namespace only later.
         """
-        name, peer = self.answers.organisation, self.identity.peer_id
+        name = self.answers.organisation
+        peer = self.identity.peer_id
         async with administration.registry(self.directory, None) as chain:
             owner, role = await chain.read("ownerOf", namespace_id(name))
             if owner == NOWHERE:
@@ -308,7 +311,8 @@ class NewMachine:
 
         With ``at_once`` each change is printed without delay, because a person has to act.
         """
-        last_note, last_note_s = "", time.monotonic()
+        last_note = ""
+        last_note_s = time.monotonic()
         with self.steps.step(what):
             while True:
                 try:
@@ -319,7 +323,8 @@ class NewMachine:
                 waited_s = time.monotonic() - last_note_s
                 if missing != last_note and (at_once or waited_s > NOTE_S):
                     self.steps.note(f"  waiting: {missing}")
-                    last_note, last_note_s = missing, time.monotonic()
+                    last_note = missing
+                    last_note_s = time.monotonic()
                 elif waited_s > PATIENCE_S:
                     raise DeadlineExceeded(f"still waiting: {missing}", hint=f"{hint}, and run the same command again")
                 await asyncio.sleep(POLL_S)
@@ -330,7 +335,8 @@ class NewMachine:
             self.steps.note("systemd does not run these processes: run this command again after a crash or a reboot")
         if self.kind is JoinKind.WITNESS:
             return
-        own, default = self.directory / "kubeconfig", kubeconfig.DEFAULT_PATH.expanduser()
+        own = self.directory / "kubeconfig"
+        default = kubeconfig.DEFAULT_PATH.expanduser()
         with suppress(OSError):
             default.parent.mkdir(exist_ok=True, mode=0o700)
             default.symlink_to(own)

@@ -30,7 +30,8 @@ OF_KEYS = ("KeysReady", "KeysRenewed", "FheReady")
 async def cluster_report(directory: Path) -> Obj:
     """Returns the report as `-o json` prints it. Raises ConfigInvalid if the directory is no member's."""
     answers = members_answers(directory) if read_answers(directory) else None
-    has_node, has_chain = (directory / ENV_FILE).exists(), ChainFiles(directory).genesis.exists()
+    has_node = (directory / ENV_FILE).exists()
+    has_chain = ChainFiles(directory).genesis.exists()
     if not (has_node or has_chain):
         hint = "name it with --dir, or run `veil found` or `veil join`; `veil dev status` shows a development cluster"
         raise ConfigInvalid(f"there is no node in {directory}", hint=hint)
@@ -59,7 +60,8 @@ async def _add_members(directory: Path, report: Obj) -> None:
 
 async def _add_keys(directory: Path, report: Obj) -> None:
     with BlockingClient(unix_config(directory / "api.sock")) as client:
-        nodes, epochs = client.list(NODES)["items"], client.list(KEYEPOCHS)["items"]
+        nodes = client.list(NODES)["items"]
+        epochs = client.list(KEYEPOCHS)["items"]
     node = own_node(nodes)
     add_keys(report, epochs, nodes)
     if standstill := standstill_condition([node]):

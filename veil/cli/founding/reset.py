@@ -59,7 +59,8 @@ def reset(directory: Path, keys: bool, claims: bool, yes: bool, output: str) -> 
     from veil.cli.node_reset.needs import cluster_needs
     from veil.cli.node_reset.reset import check_reset, reset_node
 
-    warnings, log = Warnings(), logging.getLogger("veil")
+    warnings = Warnings()
+    log = logging.getLogger("veil")
     log.addHandler(warnings)
     click.get_current_context().call_on_close(lambda: log.removeHandler(warnings))
     footprint = find_footprint(directory)

@@ -31,7 +31,8 @@ from veil.errors import ConfigInvalid, Conflict
 from veil.model.wire.codec import decode, encode
 from veil.node.founding.answers import FILE, OperatorAnswers, members_answers
 
-_CHAIN_ADDRESS, _CHAIN_PEERS = "chain/address.json", "chain/peers.json"
+_CHAIN_ADDRESS = "chain/address.json"
+_CHAIN_PEERS = "chain/peers.json"
 _PEER_HINT = "give --peer PEER@HOST. On another member, `veil get nodes -o yaml` shows both"
 
 

@@ -32,10 +32,12 @@ def carry_edits(old: str, edited: str, new: str) -> str:
 
 
 def _read(unit: str) -> list[UnitLine]:
-    lines, section = [], ""
+    lines = []
+    section = ""
     for text in filter(None, map(str.strip, re.split(r"(?<!\\)\n", unit))):
         if text.startswith("["):
-            section, key = text, "["
+            section = text
+            key = "["
         else:
             key = "" if text.startswith(("#", ";")) else text.partition("=")[0].strip()
         lines.append(UnitLine(section, key, text))

@@ -93,7 +93,9 @@ def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
     """
     unedited_copies = []
     for unit in units.ALL_UNITS:
-        copy, old, new = units.COPIES / unit, installation.prefix / units.SHIPPED / unit, source / units.SHIPPED / unit
+        copy = units.COPIES / unit
+        old = installation.prefix / units.SHIPPED / unit
+        new = source / units.SHIPPED / unit
         if copy.is_symlink() or not copy.exists():
             continue
         if not old.exists():

@@ -34,7 +34,8 @@ def cp(connection: NodeConnection, source: str, destination: str, container: str
     from veil.client.kinds import INSTANCES
     from veil.errors import ConfigInvalid
 
-    remote_source, remote_destination = _REMOTE.fullmatch(source), _REMOTE.fullmatch(destination)
+    remote_source = _REMOTE.fullmatch(source)
+    remote_destination = _REMOTE.fullmatch(destination)
     remote = remote_source or remote_destination
     if remote is None or (remote_source and remote_destination):
         raise ConfigInvalid(

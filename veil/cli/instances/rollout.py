@@ -58,7 +58,8 @@ def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
 @click.pass_obj
 def status(connection: NodeConnection, words: tuple[str, ...], watch: bool, timeout: str, namespace: str) -> None:
     """Show the progress of a rollout, and wait until it is complete."""
-    where, timeout_s = connection.namespace(namespace), parse_duration(timeout)
+    where = connection.namespace(namespace)
+    timeout_s = parse_duration(timeout)
     with connection.client() as client:
         for name in _workloads(words):
             _follow(client, name, where, timeout_s if watch else 0.0)
@@ -182,7 +183,8 @@ def _say(workload: dict[str, Any], last_state: str) -> tuple[str, bool]:
     """
     from veil.errors import Conflict
 
-    name, generation = workload["metadata"]["name"], workload["metadata"].get("generation", 0)
+    name = workload["metadata"]["name"]
+    generation = workload["metadata"].get("generation", 0)
     progress = find_condition(workload, "Progressing")
     if progress.get("observedGeneration", 0) < generation:
         progress = {"message": f"generation {generation} has not been processed yet"}

@@ -55,7 +55,8 @@ async def fetch(run: Run, source: str, destination: Path) -> None:
     """
     folder, name = posixpath.split(posixpath.normpath(source or "."))
     if name in ("", "..", "."):
-        folder, name = source, "."
+        folder = source
+        name = "."
     target = _target(destination, name)
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".veil-cp-") as scratch:
         async with run(["tar", "cf", "-", "-C", folder or ".", f"./{name}"], False) as channels:
@@ -145,7 +146,8 @@ class _Output:
             if piece is None:
                 return b""
             self._left = piece
-        data, self._left = self._left[:size], self._left[size:]
+        data = self._left[:size]
+        self._left = self._left[size:]
         return data
 
     async def _next(self) -> bytes | None:
@@ -159,8 +161,10 @@ class _Output:
 def _pack(source: Path, name: str, tar_input: _Input) -> None:
     def clear_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
         """Removes the owner, because this machine's users mean nothing in the container."""
-        member.uid = member.gid = 0
-        member.uname = member.gname = ""
+        member.uid = 0
+        member.gid = 0
+        member.uname = ""
+        member.gname = ""
         return member
 
     with tarfile.open(fileobj=tar_input, mode="w|", bufsize=PIECE_BYTES, format=tarfile.GNU_FORMAT) as tar:  # type: ignore[call-overload]

@@ -86,6 +86,7 @@ def _csv(report: dict[str, Any]) -> str:
     writer.writerow(["since", "until", "direction", "organisation", *_TITLES])
     for side in _SIDES:
         for row in report[side]:
-            name, figures = printable(row["organisation"]), (f"{row[field]:.9f}" for field in _TITLES)
+            name = printable(row["organisation"])
+            figures = (f"{row[field]:.9f}" for field in _TITLES)
             writer.writerow([report["since"], report["until"], side, f"'{name}" if _NOT_TEXT.fullmatch(name) else name, *figures])
     return text.getvalue().removesuffix("\n")

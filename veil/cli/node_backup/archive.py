@@ -38,8 +38,14 @@ class NodeBackup:
         with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w:gz", compresslevel=6) as archive:
             for name, content in ((HEAD, msgspec.json.encode(self.head)), *self.entries.items()):
                 member = tarfile.TarInfo(name)
-                member.type, member.mode = (tarfile.DIRTYPE, 0o700) if content is None else (tarfile.REGTYPE, 0o600)
-                member.size, member.mtime = len(content or b""), self.head.made_s
+                if content is None:
+                    member.type = tarfile.DIRTYPE
+                    member.mode = 0o700
+                else:
+                    member.type = tarfile.REGTYPE
+                    member.mode = 0o600
+                member.size = len(content or b"")
+                member.mtime = self.head.made_s
                 archive.addfile(member, io.BytesIO(content or b""))
         return packed.getvalue()
 

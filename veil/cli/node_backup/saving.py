@@ -22,7 +22,8 @@ from veil.node.founding.answers import members_answers, read_answers
 READINGS_MAX = 10
 UNKNOWN_MAX_BYTES = 16 << 20
 
-BLOB_MAX_BYTES, BLOBS_MAX_BYTES = 2 << 20, 64 << 20
+BLOB_MAX_BYTES = 2 << 20
+BLOBS_MAX_BYTES = 64 << 20
 """Small contents are saved, the smallest first: a cluster of one or two machines may have no other copy of an object."""
 
 FILE_SETTINGS = (
@@ -105,7 +106,8 @@ def _read(directory: Path, name: str) -> bytes | None:
 
 
 def _small_blobs(directory: Path) -> Entries:
-    sizes, room_bytes = [], BLOBS_MAX_BYTES
+    sizes = []
+    room_bytes = BLOBS_MAX_BYTES
     entries: Entries = {}
     for path in directory.glob(f"blobs/{'[0-9a-f]' * 64}"):
         with suppress(FileNotFoundError):

@@ -77,7 +77,8 @@ def _private_containerd(footprint: Footprint) -> PrivateContainerd | None:
 
 
 async def _empty_namespace(footprint: Footprint) -> list[str]:
-    settings, leftovers = footprint.settings, []
+    settings = footprint.settings
+    leftovers = []
     connection = ContainerdConnection(settings.containerd_socket, settings.containerd_namespace)
     try:
         records = await _records(connection, footprint.directory)
@@ -168,7 +169,9 @@ def _remove_folders_and_cgroups(footprint: Footprint) -> list[str]:
     The parent cgroup is removed only if it is empty, because it may be the operator's, with other programs in it.
     """
     settings = footprint.settings
-    socket, namespace, parent = settings.containerd_socket, settings.containerd_namespace, settings.cgroup_parent
+    socket = settings.containerd_socket
+    namespace = settings.containerd_namespace
+    parent = settings.cgroup_parent
     remove_folders(socket, namespace, parent)
     groups = [f"{parent}/answers/{namespace}"]
     if not footprint.shares("cgroup_parent") and not any(cgroup_members(f"{parent}/{name}") for name in _GROUPS):

@@ -33,7 +33,8 @@ def paths_to_delete(settings: NodeSettings, *, keys: bool, claims: bool) -> list
     The files that mark the directory as a node's come last, so that an interrupted reset can be run again. Raises Conflict,
     ManifestInvalid, OSError.
     """
-    directory, paths = settings.directory, []
+    directory = settings.directory
+    paths = []
     claims_root = directory / "claims"
     if claims:
         if MadeClaims(claims_root).lacks_disk():

@@ -52,7 +52,8 @@ def find_footprint(directory: Path) -> Footprint:
     node_envs = {node.directory: node.variables for node in nodes if node.variables is not None}
     settings, warnings = _usable_settings(directory, {**unit_variables(directory), **os.environ, **node_envs.pop(directory, {})})
     if shims := shims_of(directory):
-        socket, namespace = Path(shims[0].socket), shims[0].namespace
+        socket = Path(shims[0].socket)
+        namespace = shims[0].namespace
         if socket.resolve() == settings.containerd_socket.resolve():
             socket = settings.containerd_socket
         settings = replace(settings, runtime="containerd", containerd_socket=socket, containerd_namespace=namespace)
@@ -73,7 +74,8 @@ def firewall_tables(directory: Path) -> set[str]:
 
 def _usable_settings(directory: Path, environment: Mapping[str, str]) -> tuple[NodeSettings, list[str]]:
     """Returns the settings with a default for each that is wrong, and a warning for each of those."""
-    warnings, texts = [], dict(environment)
+    warnings = []
+    texts = dict(environment)
     try:
         texts = read_env_file(directory / ENV_FILE) | texts
     except ConfigInvalid as error:

@@ -49,7 +49,9 @@ async def remove_networks_and_mounts(footprint: Footprint) -> list[str]:
 
     What the operator has mounted in the directory stays, such as a disk for claims.
     """
-    directory, subnet, leftovers = footprint.directory, footprint.settings.network_subnet, []
+    directory = footprint.directory
+    subnet = footprint.settings.network_subnet
+    leftovers = []
     root = directory / "networks"
     links = interfaces(root)
     if footprint.has_run and (footprint.settings.runtime == "containerd" or firewall_tables(directory)):

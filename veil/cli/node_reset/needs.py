@@ -72,7 +72,8 @@ def _namespace_needs(directory: Path, projection: Projection, peer: PeerId) -> I
     access = Access(projection)
     with_claims = {namespace_of(bytes.fromhex(folder.name.partition(".")[0])) for folder in claim_folders(directory)}
     for row in projection.objects(KINDS["Namespace"]):
-        namespace, envelope = namespace_of(row.object_id), envelope_of(row)
+        namespace = namespace_of(row.object_id)
+        envelope = envelope_of(row)
         name = envelope.name if envelope else namespace.hex()
         if [home for home in access.homes(namespace) if home == peer or access.is_member(home)] == [peer]:
             yield f"the node is the only home node of the namespace {name}: add another to its spec.homePeers"
@@ -84,7 +85,8 @@ def _namespace_needs(directory: Path, projection: Projection, peer: PeerId) -> I
 def _stored_registry(directory: Path) -> Iterator[Projection]:
     """Opens a copy of the node's projection, because a projection writes to its file, and the node may still run."""
     with TemporaryDirectory() as folder:
-        path, source = Path(folder, "store.db"), f"{(directory / 'store.db').as_uri()}?mode=ro"
+        path = Path(folder, "store.db")
+        source = f"{(directory / 'store.db').as_uri()}?mode=ro"
         with closing(sqlite3.connect(source, uri=True)) as original, closing(sqlite3.connect(path)) as copy:
             original.backup(copy)
             cluster = dict(copy.execute("SELECT name, value FROM meta")).get("cluster", b"")

@@ -12,7 +12,8 @@ import psutil
 from veil.host.runtime.machine.detached import ProcessId, identify
 from veil.node.founding.units import DEFAULT_DIRECTORY
 
-NODE, CHAIN, FOUND, JOIN = _COMMANDS = "node run", "chain run", "found", "join"
+_COMMANDS = "node run", "chain run", "found", "join"
+NODE, CHAIN, FOUND, JOIN = _COMMANDS
 
 _CARRIERS = {"veil.host.services.carrier.process", "veil.services.carrier.process"}
 """A carrier outlives its node, so one that runs can have the name that it had until 0.9.0."""
@@ -53,7 +54,8 @@ def veil_processes() -> list[VeilProcess]:
 
 def carriers_of(directory: Path) -> list[ProcessId]:
     """Returns the node's carriers, and then its haproxy's processes."""
-    carriers, proxies = [], []
+    carriers = []
+    proxies = []
     for _, id, words in _processes():
         if _CARRIERS.intersection(words) and _leads_into(Path(f"/proc/{id.pid}/cwd"), directory):
             carriers.append(id)
@@ -64,7 +66,8 @@ def carriers_of(directory: Path) -> list[ProcessId]:
 
 def shims_of(directory: Path) -> list[Shim]:
     """Returns the shims that write into the node's logs."""
-    shims, logs = [], (directory / "logs").resolve()
+    shims = []
+    logs = (directory / "logs").resolve()
     for process, id, words in _processes():
         with suppress(psutil.Error, OSError):
             is_shim = "containerd-shim" in words[0] and process.uids().real == os.getuid() and _sees_same_directory(id, directory)

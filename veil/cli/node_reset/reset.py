@@ -31,7 +31,8 @@ def check_reset(footprint: Footprint, *, keys: bool, claims: bool) -> None:
 
 def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) -> None:
     """Takes the node off its machine. Raises Conflict that lists what is left, or the VeilError or OSError of a step."""
-    directory, leftovers = footprint.directory, []
+    directory = footprint.directory
+    leftovers = []
     with step("node stopped"):
         services.stop_node(directory)
     with step("containers stopped, each within its grace period, and removed"):

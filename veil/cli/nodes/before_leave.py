@@ -44,7 +44,8 @@ def refuse_with_remains(directory: Path) -> None:
 
 def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
     """Asks the running node to move away what it has, and returns once nothing is left there. Raises DeadlineExceeded."""
-    began_s, last_states = time.monotonic(), dict[str, str]()
+    began_s = time.monotonic()
+    last_states = dict[str, str]()
     with BlockingClient(unix_config(directory / "api.sock")) as client:
         while True:
             waited_s = time.monotonic() - began_s

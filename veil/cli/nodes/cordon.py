@@ -135,7 +135,8 @@ _REFUSALS = {
 def _described(remaining: list[dict[str, Any]]) -> dict[str, str]:
     texts = {}
     for replica in remaining:
-        name, reason = f"{replica['namespace']}/{replica['name']}", f" ({replica['reason']})" if replica.get("reason") else ""
+        name = f"{replica['namespace']}/{replica['name']}"
+        reason = f" ({replica['reason']})" if replica.get("reason") else ""
         texts[name] = f"{name}: it {_REFUSALS.get(replica.get('reason', ''), _STATES[replica['state']])}{reason}"
         if replica.get("deadline") and replica["state"] != "Stopping":
             texts[name] = f"{name}: it is under notice{reason}, and ends by {replica['deadline']}"

@@ -154,7 +154,8 @@ async def _load_for_namespace(
     from veil.host.runtime.images.layout import LayoutSource
     from veil.host.runtime.images.namespace_images import NamespaceImages
 
-    images, name = NamespaceImages(directory, namespace), name or EXAMPLES_IMAGE
+    images = NamespaceImages(directory, namespace)
+    name = name or EXAMPLES_IMAGE
     async with LayoutSource(layout) as source:
         stored_image = await images.load(
             name, source, lambda done, total: show(f"loading {name}: {done >> 20} of {total >> 20} MiB")
@@ -206,7 +207,8 @@ async def _list_of_node(settings: "NodeSettings") -> list[LoadedImage]:
 async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedImage]:
     from veil.host.runtime.images.reference import parse_reference
 
-    reference, removed = parse_reference(name), []
+    reference = parse_reference(name)
+    removed = []
     async with _runtime_of(settings) as runtime:
         for entry in await runtime.images():
             if not entry.pulled and reference.names(entry.name, entry.digests):

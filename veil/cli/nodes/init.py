@@ -192,7 +192,8 @@ def _refuse_ineffective_options(directory: Path, values: dict[str, str], registr
 
     if not os.path.exists(settings := directory / ENV_FILE):
         return
-    stored, options = read_env_file(settings), click.get_current_context().params
+    stored = read_env_file(settings)
+    options = click.get_current_context().params
     for option, variable in _SETTING_OF_OPTION.items():
         if options[option] and stored.get(variable) != values[variable]:
             lines = f"the lines of {registry}" if option == "registry" else f"{variable}={values[variable]}"

@@ -81,7 +81,9 @@ def lend(
 
 
 def _terms(report: Obj) -> Iterator[str]:
-    hours, stay_s, share = report["hours"], report["longestStaySeconds"], report["share"]
+    hours = report["hours"]
+    stay_s = report["longestStaySeconds"]
+    share = report["share"]
     if hours != "always":
         hours += f" ({report['timeZone']}; now {'open' if report['open'] else 'closed'} to new guests)"
     lines = [
@@ -101,7 +103,8 @@ def _terms(report: Obj) -> Iterator[str]:
 
 
 def _guests(report: Obj) -> Iterator[str]:
-    borrowers, notices = [], []
+    borrowers = []
+    notices = []
     for borrower in report["organisations"]:
         permission = "run, keep data" if borrower["mayKeepData"] else "run" if borrower["mayRun"] else "nothing"
         quota = ",".join(map("=".join, (borrower["quota"] or {}).items())) or "unlimited"

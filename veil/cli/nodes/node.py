@@ -125,7 +125,8 @@ def stop_containers(directory: Path, grace_max: str) -> None:
     from veil.node.instances import shutdown
     from veil.node.lock import only_node
 
-    settings, grace_max_s = load_settings(directory), parse_duration(grace_max)
+    settings = load_settings(directory)
+    grace_max_s = parse_duration(grace_max)
     log_lines.begin("INFO", settings.log_format)
     with only_node(settings.directory):
         log.info("stopped %d containers", asyncio.run(shutdown.stop_containers(settings, grace_max_s=grace_max_s)))
@@ -216,10 +217,10 @@ def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | Non
     async def act() -> dict[str, Any]:
         async with registry_read(directory, keystore) as (chain, projection):
             refuse_holder(directory, projection, peer, force=force)
-            row, own_organisations = (
-                projection.members().get(peer),
-                [organisation.id for organisation in projection.organisations() if organisation.key == sender_of(chain)],
-            )
+            row = projection.members().get(peer)
+            own_organisations = [
+                organisation.id for organisation in projection.organisations() if organisation.key == sender_of(chain)
+            ]
             if projection.council() is not None and row is not None and row.organisation in own_organisations:
                 await chain.remove_own_node(row.organisation, peer)
             else:

@@ -154,7 +154,8 @@ async def _checked_registration(chain: "RegistryChain", peer: "PeerId", *, to_ch
     registration = await registered(chain, peer)
     if registration["status"] == "Gone":
         raise NotFound("the node is not registered", hint="`veil node register` does it")
-    decider, sender = registration["payee"], sender_of(chain)
+    decider = registration["payee"]
+    sender = sender_of(chain)
     if to_change and sender not in (None, decider):
         role = "operator" if decider == registration["operator"] else "payee"
         raise Forbidden(f"{sender} does not decide that: the node's {role} {decider} does", hint="sign with that account")
@@ -170,7 +171,8 @@ def _check_share_journal(projection: "Projection", peer: "PeerId", directory: Pa
     from veil.errors import Conflict
     from veil.model.store.journal import id_of
 
-    row, active_epochs = projection.node(peer), {epoch.epoch for epoch in projection.epochs() if epoch.active}
+    row = projection.node(peer)
+    active_epochs = {epoch.epoch for epoch in projection.epochs() if epoch.active}
     share_journals = {journal for epoch, journal in row.info.journals if epoch in active_epochs} if row and row.info else set()
     if share_journals - {id_of(directory / "journal.db")}:
         raise Conflict(

@@ -131,7 +131,9 @@ class _ApplyRun:
         from veil.client.kinds import of_object
         from veil.errors import Conflict, NotSeenYet
 
-        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
+        obj = manifest.obj
+        resource = of_object(manifest.obj)
+        metadata = metadata_of(manifest.obj)
         if id(obj) not in self._objects_before and not self._output:  # only the words "created" and "unchanged" need it
             self._objects_before[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         try:

@@ -93,7 +93,8 @@ def run_batch(
     done. An interruption reports the items that have ended, and waits for no others.
     """
     pending_groups = [list(group) for group in groups]
-    count, done = sum(map(len, pending_groups)), 0
+    count = sum(map(len, pending_groups))
+    done = 0
     failures: list[tuple[T, Exception]] = []
     not_begun: list[T] = []
     while pending_groups:

@@ -92,7 +92,8 @@ def delete(
     where = connection.namespace(namespace)
     with connection.client() as client:
         if files or kustomize:
-            targets, is_selected = [], matching(labels=selector)
+            is_selected = matching(labels=selector)
+            targets = []
             manifests = with_effect(
                 given_objects(files, kustomize, connection, namespace, recursive=recursive, rules=False), connection, namespace
             )
@@ -135,7 +136,8 @@ def _find_targets(
 ) -> "list[Doomed]":
     from veil.errors import ConfigInvalid
 
-    targets, requested = [], names_of(words, kind_needed=True)
+    targets = []
+    requested = names_of(words, kind_needed=True)
     refuse_beside_names(requested, {"-l": selector, "--all": everything})
     for resource, name in requested:
         if name:

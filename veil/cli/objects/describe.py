@@ -48,7 +48,8 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
 
 
 def _description_lines(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
-    metadata, status = metadata_of(obj), obj.get("status") or {}
+    metadata = metadata_of(obj)
+    status = obj.get("status") or {}
     yield from _head(obj)
     if obj.get("spec"):
         yield from _section("Spec", obj["spec"])

@@ -94,7 +94,9 @@ def diff(
     changes: list[_Change] = []
 
     def compare(client: "BlockingClient", manifest: "GivenObject") -> _Change:
-        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
+        obj = manifest.obj
+        resource = of_object(manifest.obj)
+        metadata = metadata_of(manifest.obj)
         before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         _require_whole(before)
         try:

@@ -17,7 +17,8 @@ _COMPARED = ("name", "namespace", "labels")
 
 def difference(before: Obj | None, after: Obj | None, name: str) -> list[str]:
     """Returns the lines of the diff; none if nothing differs. A side is None if the object does not exist there."""
-    old, new = _compared(before), _compared(after)
+    old = _compared(before)
+    new = _compared(after)
     if old == new and not _mark_credentials(before, after, old, new):
         return []
     _mask(old, new)

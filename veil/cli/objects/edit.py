@@ -24,7 +24,8 @@ def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> 
     with connection.client() as client:
         live = client.get(resource, name, connection.namespace(namespace))
         original = dump({key: value for key, value in without_notes(live).items() if key != "status"}, "yaml")
-        text, refusal = original, ""
+        text = original
+        refusal = ""
         while True:
             head = ABOUT + "".join(f"# {line}\n" for line in refusal.splitlines())
             edited_text = click.edit(head + text, extension=".yaml")

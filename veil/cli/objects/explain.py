@@ -68,7 +68,8 @@ def _field_in(form: "DescribedForm", word: str, fields: Sequence[str]) -> tuple[
     from veil.cli.objects.described_kinds import fields_of
     from veil.model.manifest.fates.describing import unhonoured_below
 
-    part, fate = form.schema, ""
+    part = form.schema
+    fate = ""
     for index, field in enumerate(fields):
         known_fields = fields_of(part)
         fate = unhonoured_below(form.kind, fields[:index], known_fields).get(field, "")

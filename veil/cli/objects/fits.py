@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
 
-DOES_NOT_FIT, NOT_DECIDED = 4, 5
+DOES_NOT_FIT = 4
+NOT_DECIDED = 5
 """The exit codes of answers follow those of errors, so that no script takes an error for a "no"."""
 
 _EXIT_CODES = {"Yes": 0, "Some": DOES_NOT_FIT, "No": DOES_NOT_FIT, "Unknown": NOT_DECIDED}
@@ -68,7 +69,8 @@ def fits(
     workloads, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is is_workload] for is_workload in (True, False))
     if not workloads:
         raise ConfigInvalid(NO_WORKLOAD, hint=NO_WORKLOAD_HINT)
-    claims, items = [obj for obj in others if obj["kind"] == "PersistentVolumeClaim"], list["Obj"]()
+    claims = [obj for obj in others if obj["kind"] == "PersistentVolumeClaim"]
+    items = list["Obj"]()
     with connection.client() as client:
         for number, obj in enumerate(workloads, 1):
             try:

@@ -167,7 +167,8 @@ def _tables(
     no_headers: bool,
 ) -> tuple[str, int]:
     """Prints one table for each kind; returns the version to watch from, and how many tables were not empty."""
-    since, table_count = "", 0
+    since = ""
+    table_count = 0
     tables: dict[Any, dict[str, Any]] = {}
     for resource, name in wanted:
         table = client.get(resource, name, query.namespace, table=True) if name else query.listed(client, resource, table=True)

@@ -71,7 +71,8 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
     """
     from veil.model.manifest.validation.roles import NO_TOKENS, is_for_accounts
 
-    effective, all_objects = [], [manifest.obj for manifest in objects]
+    effective = []
+    all_objects = [manifest.obj for manifest in objects]
     for manifest in objects:
         if is_for_accounts(manifest.obj, all_objects) and not (connection and _is_stored(manifest.obj, connection, namespace)):
             print_warning(
@@ -270,7 +271,8 @@ def _with_stored_draws(objects: "list[GivenObject]", connection: NodeConnection,
     from veil.features.gitops.build.random_values import with_stored_draws
     from veil.model.manifest.schemas import identity_of
 
-    with_random, live = {identity_of(manifest.obj): manifest for manifest in objects if manifest.random}, {}
+    with_random = {identity_of(manifest.obj): manifest for manifest in objects if manifest.random}
+    live = {}
     with connection.client() as client:
         for identity, manifest in with_random.items():
             live[identity] = (

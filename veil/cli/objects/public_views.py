@@ -34,7 +34,8 @@ def print_public(
     names: dict[str, str] = {}
 
     def ask(client: "BlockingClient", manifest: "GivenObject") -> "list[Obj]":
-        obj, metadata = manifest.obj, manifest.obj["metadata"]
+        obj = manifest.obj
+        metadata = manifest.obj["metadata"]
         call = requests.apply(of_object(obj), obj, manager=manager, force=force, dry_run=True, written_as=manifest.written_as)
         query = call.query | {"showPublic": "true", "assumedNames": names.get(metadata.get("namespace", ""), "")}
         with at_its_line(manifest):

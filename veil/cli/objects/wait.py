@@ -47,7 +47,8 @@ def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout:
             f"--for={goal} is not understood",
             hint="--for=condition=Available, --for=condition=Ready=False, --for=jsonpath={.spec.replicas}=2, --for=delete",
         )
-    deadline, where = time.monotonic() + parse_duration(timeout), connection.namespace(namespace)
+    deadline = time.monotonic() + parse_duration(timeout)
+    where = connection.namespace(namespace)
     with connection.client() as client:
         for resource, name in names_of(words, kind_needed=kind == "delete"):
             if not name:

@@ -83,7 +83,8 @@ def keystore_option(function: F) -> F:
     return click.option("--keystore", type=KEYSTORE, help=help_text)(print_call_option(function))
 
 
-PRINT_CALL, CALL_FROM = "veil.print_call", "veil.call_from"
+PRINT_CALL = "veil.print_call"
+CALL_FROM = "veil.call_from"
 """A command's context has ``--print-call`` and ``--from`` under these keys. :func:`registry` obeys them for every command."""
 
 

@@ -61,7 +61,8 @@ async def standby_contract(chain: "RegistryChain", policy: "ClusterPolicy") -> "
     from veil.errors import ConfigInvalid, Untrusted
     from veil.model.wire.policy import read_policy
 
-    council, addresses = await council_of(chain), [policy.channel_address]
+    council = await council_of(chain)
+    addresses = [policy.channel_address]
     for tally in await council.tallies() if council is not None else ():
         if tally.call.data[:4] == calldata("setClusterPolicy", b"")[:4]:
             with suppress(DecodingError, Untrusted):

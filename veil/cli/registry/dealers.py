@@ -64,7 +64,8 @@ def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) ->
     from veil.errors import Untrusted
     from veil.model.wire.dealers import dealers_of
 
-    dealers, hint = dealers_of(epoch), "hold a ceremony whose dealers are members of different organisations"
+    dealers = dealers_of(epoch)
+    hint = "hold a ceremony whose dealers are members of different organisations"
     if strangers := [peer_id_text(dealer) for dealer in dealers if dealer not in members]:
         raise Untrusted(
             f"these dealers of epoch {epoch.epoch} are not Active or Cordoned nodes of the registry: {', '.join(strangers)}",

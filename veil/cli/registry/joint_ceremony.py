@@ -52,7 +52,8 @@ class JointOptions:
 async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) -> tuple[Dealt, Path]:
     """Begins or resumes the ceremony, and returns what it made and where that is."""
     async with _open_site(directory, options.patience_s, needs_blocks=True) as (site, projection, post, blocks):
-        members, unfinished = projection.members(), unfinished_epoch(site.directory)
+        members = projection.members()
+        unfinished = unfinished_epoch(site.directory)
         dealers = chosen_dealers(options.dealers, members, site.identity.peer_id)
         if unfinished is None:  # a member that is away meanwhile does not stop a ceremony; `veil key publish` checks again
             check_all_read_joint(directory, members)

@@ -146,7 +146,9 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     steps = Steps()
     identity = Identity.load(directory / "peer.key")
     async with registry_read(directory, None) as (chain, projection):
-        cluster, epoch, keys = chain.cluster, next_number(projection, number), SealingKeys(directory)
+        cluster = chain.cluster
+        epoch = next_number(projection, number)
+        keys = SealingKeys(directory)
     installed.check()
     report = sign_report(identity, cluster, parameter_set, (epoch, keys.make(epoch)) if with_key else None)
     if with_key:
@@ -312,7 +314,8 @@ def show(epoch: int | None, output: str, directory: Path) -> None:
         from veil.secrecy.ceremony.epoch_admin import state_of
 
         async with registry_read(directory, None) as (chain, projection):
-            epoch_state, members = state_of(projection, epoch or _active_epoch(projection)), projection.members()
+            epoch_state = state_of(projection, epoch or _active_epoch(projection))
+            members = projection.members()
             epoch_here = fetched_epoch(directory, epoch_state.digest)
             guarantees = _guarantee_fields(epoch_here, projection, directory) if epoch_here is not None else {}
         if epoch_here is None:
@@ -359,7 +362,8 @@ def _guarantee_fields(epoch: "KeyEpoch", projection: "Projection", directory: Pa
     from veil.secrecy.placement.promises import nearest_limit
 
     fields = {"organisationsToDecrypt": to_decrypt(epoch, projection)}
-    blobs, policy = BlobStore(directory / "blobs"), limits_in(projection.policy())
+    blobs = BlobStore(directory / "blobs")
+    policy = limits_in(projection.policy())
     if policy is None or not blobs.has(Digest(epoch.encoding)):
         return fields
     padded = parse_encoding(blobs.read(Digest(epoch.encoding))).demands == "pads"

@@ -301,7 +301,8 @@ async def _check_periods(chain: "RegistryChain", new_terms: "StakeTerms", force:
     from veil.cluster.chain.governance.time_to_leave import safe_delay_s, too_short
     from veil.errors import ConfigInvalid
 
-    delay_s, periods = await upgrades.timelock_delay_s(chain), (new_terms.unbond_period_s, new_terms.resolve_period_s)
+    delay_s = await upgrades.timelock_delay_s(chain)
+    periods = (new_terms.unbond_period_s, new_terms.resolve_period_s)
     if delay_s is None or not (problem := too_short(delay_s, *periods)):
         return
     present_terms = await chain.stake_terms()
@@ -336,7 +337,8 @@ async def _pin(image: str, remove: bool, keystore: "Path | str | None", director
     if bool(reference.digest) == remove:
         raise ConfigInvalid("which manifest?", hint="name it as NAME:TAG@sha256:…, or NAME:TAG with --remove")
     async with registry(directory, keystore) as chain:
-        name, manifest = image_name(image), Digest(bytes.fromhex(reference.digest.removeprefix("sha256:").rjust(64, "0")))
+        name = image_name(image)
+        manifest = Digest(bytes.fromhex(reference.digest.removeprefix("sha256:").rjust(64, "0")))
         await chain.commit_image(name, manifest)
         pinned_digest = await chain.image_manifest(name)
     return {"image": str(reference).partition("@")[0], "manifest": f"sha256:{pinned_digest.hex()}" if any(pinned_digest) else ""}

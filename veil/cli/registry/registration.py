@@ -23,7 +23,8 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     from veil.cluster.chain.ports import NODE_STATUSES
 
     record = await chain.read("getNode", peer)
-    operator, status = record[0], NODE_STATUSES[record[1]]
+    operator = record[0]
+    status = NODE_STATUSES[record[1]]
     bond = await chain.stake_of(peer)
     fields = {
         "peer": peer_id_text(peer),

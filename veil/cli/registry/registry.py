@@ -378,7 +378,8 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
             fields: dict[str, Any] = {"state": "Paid", "account": account}
             if operation is not None and not execute:
                 fields |= {"state": "Scheduled", "timelock": operation.timelock, "readyAt": rfc3339(operation.ready_at_s)}
-            pool_wei, credit_wei = await chain.slashed_pool(), await chain.credit_of(account)
+            pool_wei = await chain.slashed_pool()
+            credit_wei = await chain.credit_of(account)
             return fields | {"poolEther": ether(pool_wei), "creditEther": ether(credit_wei)}
 
     fields = asyncio.run(act())

@@ -130,7 +130,8 @@ async def _change(
     from veil.model.wire.objects import namespace_id
     from veil.secrecy.objects.names.errors import names_in_errors
 
-    scope, named_rights = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
+    scope = namespace_id(namespace)
+    named_rights = Right(sum(Right[name.upper()] for name in set(names)))
     with names_in_errors(namespace):
         async with registry(directory, keystore) as chain:
             owner = await chain.namespace_owner(scope)

@@ -50,7 +50,8 @@ def check_committee_has_circuits(
 ) -> None:
     """Raises as :func:`check_members_support_sealed_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
     if committee_members := {peer: row for peer, row in members.items() if peer in committee}:
-        epoch_kind, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
+        epoch_kind = "an epoch without compiled circuits"
+        otherwise = otherwise or OR_OTHER_COMMITTEE
         check_all_run(
             compatibility.OWN_CIRCUITS,
             epoch_kind,

@@ -102,7 +102,8 @@ def changes(output: str, directory: Path) -> None:
         from veil.cluster.chain.governance.timelock_queue import describe_operation
 
         async with registry(directory, None) as chain:
-            operations, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
+            operations = await upgrades.scheduled(chain, first_block(directory))
+            now_s = await upgrades.now_s_of(chain)
             return [
                 {**describe_operation(operation, chain.registry), "ready": operation.ready_at_s <= now_s}
                 for operation in operations

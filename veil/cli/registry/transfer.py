@@ -107,7 +107,8 @@ async def _transfer(
         if accept_with is not None and await chain.offered_owner(request.where) == request.owner:
             async with registry(directory, accept_with) as new_owner_chain:
                 await _send(new_owner_chain, request)
-        owner, offered = await chain.namespace_owner(request.where), await chain.offered_owner(request.where)
+        owner = await chain.namespace_owner(request.where)
+        offered = await chain.offered_owner(request.where)
     state = {"state": "Offered", "offeredTo": offered} if offered else {"state": "Withdrawn" if withdraws else "Done"}
     role = {"role": request.role} if request.role else {}
     return {"namespace": request.namespace, "owner": owner.address, **role, **(scheduled or state)}

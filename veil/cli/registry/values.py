@@ -124,7 +124,12 @@ class _Content(click.ParamType[bytes]):
             self.fail(f"{value}: {error.strerror}", param, ctx)
 
 
-ADDRESS, PEER, ETHER, DIGEST, CONTENT, SIGNATURE = _Address(), _Peer(), _Ether(), _Digest(), _Content(), _Signature()
+ADDRESS = _Address()
+PEER = _Peer()
+ETHER = _Ether()
+DIGEST = _Digest()
+CONTENT = _Content()
+SIGNATURE = _Signature()
 ACCOUNTS = _Accounts()
 ANY_ETHER = _Ether(least_wei=0)
 """This type also accepts zero."""

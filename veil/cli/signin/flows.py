@@ -45,7 +45,8 @@ def by_device_code(node: KubeConfig, sleep: Callable[[float], None] = time.sleep
     """Returns the session of the person who confirms the printed code."""
     offer = _post(node, sign_in.DEVICE, {}, SignInOffer)
     click.echo(f"Confirm the code {printable(offer.user_code)} in any browser, at\n  {offer.url}", err=True)
-    pause_s, left_s = max(1, offer.interval_seconds), offer.expires_seconds
+    pause_s = max(1, offer.interval_seconds)
+    left_s = offer.expires_seconds
     outage: VeilError | None = None
     while (left_s := left_s - pause_s) > 0:
         sleep(pause_s)
@@ -53,7 +54,8 @@ def by_device_code(node: KubeConfig, sleep: Callable[[float], None] = time.sleep
             result = _post(node, sign_in.SESSION, SignInProof(offer.verifier, device_code=offer.device_code), SignInResult)
             outage = None
         except Unavailable as error:
-            result, outage = SignInResult(waiting=sign_in.SLOW_DOWN), error
+            result = SignInResult(waiting=sign_in.SLOW_DOWN)
+            outage = error
         if not result.waiting:
             return result
         if result.waiting == sign_in.SLOW_DOWN:

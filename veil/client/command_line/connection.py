@@ -131,5 +131,6 @@ def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple
         if malformed:
             raise ConfigInvalid(f"{malformed[0]!r} is not kind/name", hint="write either `kind name…` or `kind/name kind/name…`")
         return [(find(kind), name) for kind, name in (word.split("/") for word in words)]
-    kinds, names = words[0].split(","), words[1:]
+    kinds = words[0].split(",")
+    names = words[1:]
     return [(find(kind), name) for kind in kinds for name in (names or ("",))]

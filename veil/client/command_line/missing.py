@@ -14,12 +14,20 @@ class ObjectMissing(NotFound):
     """No object of ``kinds`` has the name. ``namespace`` is empty for kinds that have none."""
 
     def __init__(self, client: BlockingClient, name: str, namespace: str, *kinds: Resource, hint: str = "") -> None:
-        where, option = (f" in namespace {namespace}", f" -n {namespace}") if namespace else ("", "")
+        if namespace:
+            where = f" in namespace {namespace}"
+            option = f" -n {namespace}"
+        else:
+            where = ""
+            option = ""
         super().__init__(
             f"there is no {' or '.join(kind.kind.lower() for kind in kinds)} {name}{where}",
             hint=hint or f"`veil get {','.join(kind.plural for kind in kinds)}{option}` lists them",
         )
-        self._config, self._name, self._namespace, self._kinds = client.config, name, namespace, kinds
+        self._config = client.config
+        self._name = name
+        self._namespace = namespace
+        self._kinds = kinds
 
     @property
     def reason(self) -> str:
@@ -39,7 +47,8 @@ class ObjectMissing(NotFound):
     def _other_namespaces(self, client: BlockingClient) -> list[str]:
         """Returns the namespaces that have the name; none if the user may not list all of them."""
         with suppress(Forbidden):
-            kinds, name_selector = self._kinds if self._namespace else (), f"metadata.name={self._name}"
+            kinds = self._kinds if self._namespace else ()
+            name_selector = f"metadata.name={self._name}"
             namesakes = [obj for kind in kinds for obj in client.list(kind, "", fields=name_selector)["items"]]
             return sorted({obj["metadata"]["namespace"] for obj in namesakes} - {self._namespace})
         return []

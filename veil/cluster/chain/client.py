@@ -104,7 +104,8 @@ class RegistryChain(OrganisationsClient):
 
     def assume(self, chain_id: int) -> None:
         """Names the cluster by the chain id of an earlier start. Nothing is read or sent until :meth:`start` confirms that id."""
-        self._chain_id, self.cluster = chain_id, cluster_id(chain_id, self.registry)
+        self.cluster = cluster_id(chain_id, self.registry)
+        self._chain_id = chain_id
         self.endpoints.are_unchecked = True
 
     def set_standstill_source(self, judge: Callable[[], Standstill | None]) -> None:
@@ -113,7 +114,8 @@ class RegistryChain(OrganisationsClient):
         async def ask() -> Standstill | None:
             return judge()
 
-        self._judge, self._sender.ask_standstill = judge, ask
+        self._judge = judge
+        self._sender.ask_standstill = ask
 
     async def close(self) -> None:
         await self._sender.close()

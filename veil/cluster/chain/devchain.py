@@ -223,9 +223,12 @@ class DevChain:
     def _read_pid_and_port(self) -> None:
         try:
             record = json.loads((self._directory / "chain.json").read_text())
-            self.pid, self.port = int(record["pid"]), int(record["port"])
+            pid = int(record["pid"])
+            self.port = int(record["port"])
+            self.pid = pid
         except (OSError, ValueError, KeyError):
-            self.pid = self.port = 0
+            self.pid = 0
+            self.port = 0
 
 
 def _is_ending(pid: int) -> bool:
@@ -234,7 +237,8 @@ def _is_ending(pid: int) -> bool:
         state, *fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:
         return False
-    flags, threads = int(fields[5]), int(fields[16])
+    flags = int(fields[5])
+    threads = int(fields[16])
     return bool(flags & PF_EXITING) and (state not in "ZX" or threads > 1)
 
 

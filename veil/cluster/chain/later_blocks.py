@@ -62,7 +62,8 @@ class LaterBlocks:
     async def head(self) -> int:
         newest = int(await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
         if newest != self._newest:
-            self._newest, self._moved_s = newest, self._clock.monotonic_s()
+            self._newest = newest
+            self._moved_s = self._clock.monotonic_s()
         return newest
 
     async def confirmed_hash(self, number: int) -> bytes | None:

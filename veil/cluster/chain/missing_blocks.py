@@ -42,10 +42,12 @@ class MissingBlocks:
     def __init__(self, sender: Sender, clock: Clock) -> None:
         self._sender = sender
         self._clock = clock
-        self._newest = self._measured = -1
+        self._newest = -1
+        self._measured = -1
         self._probed_block = 0
         """The last empty transaction was sent when this block was the newest. Only later blocks can justify another."""
-        self._moved_s = self._looked_s = -math.inf
+        self._moved_s = -math.inf
+        self._looked_s = -math.inf
         self._waits_since_s = math.inf
         self._late_s = LATE_MIN_S
         self._mines_by_itself = False
@@ -54,7 +56,9 @@ class MissingBlocks:
         """True if the chain stands at ``newest``, the last block that the caller has read. Raises what a sender raises."""
         now_s = self._clock.monotonic_s()
         if newest != self._newest:
-            self._newest, self._moved_s, self._waits_since_s = newest, now_s, math.inf
+            self._newest = newest
+            self._moved_s = now_s
+            self._waits_since_s = math.inf
         if now_s - self._moved_s >= self._late_s and self._measured != newest:
             await self._measure()
         if now_s - self._moved_s < self._late_s:

@@ -138,7 +138,8 @@ class Anchoring:
     async def _anchor(self, number: int) -> None:
         heads = self._ledgers.ends()
         data = AnchorData(number=number, heads=heads)
-        digest, leaves = await self._mesh.put(encode(data)), _leaves(data)
+        digest = await self._mesh.put(encode(data))
+        leaves = _leaves(data)
         others = [peer for peer in self._members.alive() if peer != self._members.own][:COPIES]
         await asyncio.gather(*(self._mesh.push(digest, peer) for peer in others), return_exceptions=True)
         try:
@@ -148,7 +149,9 @@ class Anchoring:
             self._since_s += TURN_S
         else:
             log.info("anchored the ends of %d ledgers", len(heads))
-            self._covered, self._last, self._since_s = heads, number, self._clock.monotonic_s()
+            self._covered = heads
+            self._last = number
+            self._since_s = self._clock.monotonic_s()
 
     async def _report_forks(self) -> None:
         """Reports each detected fork to the contract. Every node of the operator that signed twice is liable for it."""

@@ -279,7 +279,8 @@ class CatchingUp:
                 return None
             if first.head.update.number <= self._ledgers.of(namespace).number:
                 return None
-            page, rows = first, list[Row](first.rows)
+            page = first
+            rows = list[Row](first.rows)
             while page.more and page.rows and page.head is not None and page.head.update == first.head.update:
                 if len(rows) >= LEDGER_ROWS_MAX:
                     raise Untrusted("a ledger without an end")

@@ -75,15 +75,18 @@ class Channel:
         self._journal = ChannelJournal(path, chain.address)
         self.address = self._journal.channel
         self.ledgers = Ledgers(self._journal, projection)
-        self._members = members = Members(mesh, projection, lambda: chain.standstill() is not None)
-        self.stands, self.hears_majority = members.stands, members.hears_majority
+        members = Members(mesh, projection, lambda: chain.standstill() is not None)
+        self._members = members
+        self.stands = members.stands
+        self.hears_majority = members.hears_majority
         quorum = StandbyQuorum(mesh, members)
         signatures = ChannelSignatures(chain.chain_id, self.address, chain.signer)
-        self._checking = checking = Checking(projection, signatures)
-        self.forks = forks = Forks(signatures)
-        self.catching_up = catching_up = CatchingUp(
-            mesh=mesh, members=members, journal=self._journal, ledgers=self.ledgers, checking=checking
-        )
+        checking = Checking(projection, signatures)
+        self._checking = checking
+        forks = Forks(signatures)
+        self.forks = forks
+        catching_up = CatchingUp(mesh=mesh, members=members, journal=self._journal, ledgers=self.ledgers, checking=checking)
+        self.catching_up = catching_up
         state = ChannelState(projection=projection, members=members, ledgers=self.ledgers, signatures=signatures, forks=forks)
         self._reviewing = Reviewing(state, checking)
         self.home = Home(mesh=mesh, state=state, journal=self._journal, checking=checking, catch_up=catching_up.read)
@@ -155,9 +158,11 @@ class Channel:
         self._reviewing.review()
         self._checking.has_read_chain = True
         await self.catching_up.sync()
-        now_s, waiting = self._clock.monotonic_s(), dict[NamespaceId, tuple[int, float]]()
+        now_s = self._clock.monotonic_s()
+        waiting = dict[NamespaceId, tuple[int, float]]()
         for proposal in self._journal.signed():
-            namespace, number = proposal.update.namespace, proposal.update.number
+            namespace = proposal.update.namespace
+            number = proposal.update.number
             if number <= self.ledgers.of(namespace).number or not self._members.signs_at(proposal.update.block):
                 continue
             known_number, since_s = self._unfinished.get(namespace, (0, now_s))

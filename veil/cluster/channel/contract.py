@@ -104,7 +104,8 @@ class ChannelContract:
         return int((await self._contract.read("head"))[0])
 
     async def between(self, first: int, last: int) -> list[Anchor]:
-        block, by_number = await self._anchored.newest_block(), dict[int, Anchor]()
+        block = await self._anchored.newest_block()
+        by_number = dict[int, Anchor]()
         async for log in self._anchored.backwards(max(0, block - LOOKED_BACK_BLOCKS), block):
             anchor = _anchor(log)
             if first <= anchor.number <= last:

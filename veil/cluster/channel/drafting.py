@@ -229,7 +229,8 @@ def _is_next(row: Row, ledger: Ledger, block: int, view: View, *, standby: bool)
     For an object that does not exist, only the registry knows the last generation. So a higher one than expected passes, too.
     """
     object_id = ObjectId(row.object_id)
-    before, least = view.object(row.kind, object_id), _next_generation((row.kind, object_id), 0, ledger, view, standby=standby)
+    before = view.object(row.kind, object_id)
+    least = _next_generation((row.kind, object_id), 0, ledger, view, standby=standby)
     if before is not None and row.generation != least:
         return False
     if before is None and (not row.envelope or row.generation < least):

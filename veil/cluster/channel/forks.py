@@ -56,7 +56,8 @@ class Forks:
             operator = self._signatures.receiver_of(update, signature)
             if operator is None:
                 continue
-            key, receipt = (update.namespace, update.number, operator), UpdateReceipt(update, signature)
+            key = (update.namespace, update.number, operator)
+            receipt = UpdateReceipt(update, signature)
             before = self._seen.setdefault(key, receipt)
             if digest(before.update) != digest(update) and key not in self._reported:
                 log.error("%s signed for two updates with number %d: its stake is liable", operator, update.number)

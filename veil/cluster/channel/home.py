@@ -67,7 +67,8 @@ class Home:
     async def judge(self, sender: PeerId, proposal: Attested) -> ReceiptAnswer:
         """Returns this node's receipt for ``proposal``, or why there is none."""
         self._forks.see(proposal)
-        namespace, before = proposal.update.namespace, proposal.update.before
+        namespace = proposal.update.namespace
+        before = proposal.update.before
         known = (before, digest(proposal.update))
         if not await self._until(lambda: self._ledgers.of(namespace).digest in known, SPREAD_WITHIN_S):
             await self._catch_up(sender, namespace)
@@ -98,7 +99,8 @@ class Home:
     def _refusal(self, proposal: Attested) -> ReceiptAnswer | None:
         """Returns why this node refuses the update. Otherwise it stores the update under its number, and returns None."""
         update = proposal.update
-        ledger, seats = self._ledgers.of(update.namespace), self._members.seats(update.namespace)
+        ledger = self._ledgers.of(update.namespace)
+        seats = self._members.seats(update.namespace)
         if self._members.own not in {seat.peer for seat in seats}:
             return ReceiptAnswer(reason=Reasons.NOT_HOME, message="this node does not sign for that namespace")
         if not self._members.signs_at(update.block):

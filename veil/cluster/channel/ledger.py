@@ -95,7 +95,8 @@ class Ledger:
         """
         if not follows(update.number, self.number) or update.before != self.digest or update.namespace != self.namespace:
             raise Conflict(f"update {update.number} does not follow {self.number}", hint="read the newest state, then try again")
-        floor, rows = self.floor, dict(self.rows)
+        floor = self.floor
+        rows = dict(self.rows)
         for kind, object_id in update.dropped:
             gone = rows.pop((kind, ObjectId(object_id)), None)
             if gone is None:

@@ -43,12 +43,14 @@ class Members:
 
     def reachable_organisations(self) -> list[Seat]:
         """Returns the seats that are alive, or all if those are no majority: a busy member is suspected, and still answers."""
-        seats, alive = self.organisations(), self.alive()
+        seats = self.organisations()
+        alive = self.alive()
         return [seat for seat in seats if seat.peer in alive] if self.hears_majority() else list(seats)
 
     def hears_majority(self) -> bool:
         """True if a majority of the organisations is alive."""
-        seats, alive = self.organisations(), self.alive()
+        seats = self.organisations()
+        alive = self.alive()
         return sum(seat.peer in alive for seat in seats) >= majority(seats)
 
     @property
@@ -78,7 +80,8 @@ class Members:
 
     def settler(self, namespace: NamespaceId) -> PeerId | None:
         """Returns the node that writes a channel's objects to the chain: the first that is alive and may, home nodes first."""
-        authority, alive = Authority(self._projection, self.block), set(self.alive()) - standing_aside(self._mesh.members())
+        authority = Authority(self._projection, self.block)
+        alive = set(self.alive()) - standing_aside(self._mesh.members())
         homes = [seat.peer for seat in authority.seats(namespace) if seat.peer in alive]
         for peer in (*homes, *sorted(alive)):
             row = self._projection.node(peer)

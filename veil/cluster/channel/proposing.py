@@ -80,7 +80,8 @@ class Proposing:
 
     async def _certify(self, proposal: Attested, *, insist: bool = False) -> None:
         """Gets an update certified, and spreads it. Raises as :class:`veil.cluster.channel.collecting.Collecting` does."""
-        certified, namespace = await self._collecting(proposal, insist=insist), proposal.update.namespace
+        certified = await self._collecting(proposal, insist=insist)
+        namespace = proposal.update.namespace
         if self._is_known(certified):
             return  # another node has completed it, and spread it
         if self._ledgers.of(namespace).digest != certified.update.before:

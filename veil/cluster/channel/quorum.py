@@ -39,7 +39,8 @@ class StandbyQuorum:
     async def is_reached(self) -> bool:
         """True once a majority sees this node's standstill. It waits for that only while a majority answers."""
         now = asyncio.get_running_loop().time
-        until_s, needed = now() + NOTICED_WITHIN_S, standby_majority(self._members.organisations())
+        until_s = now() + NOTICED_WITHIN_S
+        needed = standby_majority(self._members.organisations())
         while self._members.stands() and now() < until_s:
             answers = await self._ask()
             if sum(answers.values()) >= needed:

@@ -88,7 +88,8 @@ class Settling:
             if anchored is not None and is_read and anchored.deleting and anchored.generation < row.generation:
                 # A late transaction began this deletion, which was never acknowledged.
                 await self._chain.remove_finalizer(*key, state.finalizers)
-                state, is_read = await self._chain.object_state(*key), False
+                state = await self._chain.object_state(*key)
+                is_read = False
             if envelopes := _missing(row, state.generation):
                 generation = await self._chain.apply_in_order(*key, state, envelopes, finalizers=finalizers)
                 if not row.envelope:
@@ -101,13 +102,15 @@ class Settling:
 
     async def overtake(self, generation: int, change: ObjectChange, finalizers: int) -> Generation:
         """Makes a change under a number above ``generation``. An object that is to be deleted only gets that number."""
-        seen, state = self._projection.object(*change.key), await self._chain.object_state(*change.key)
+        seen = self._projection.object(*change.key)
+        state = await self._chain.object_state(*change.key)
         for actual in (seen.generation if seen else 0, state.generation if state.exists else 0):
             if actual != change.expected:
                 raise stale(change, actual)
         envelope = change.envelope
         if not envelope and seen is not None:
-            envelope, finalizers = seen.envelope, state.finalizers
+            envelope = seen.envelope
+            finalizers = state.finalizers
         envelopes = next_envelopes(state.generation, seen, envelope, to=max(generation, state.generation) + 1)
         return await self._chain.apply_in_order(*change.key, state, envelopes, finalizers=finalizers)
 
@@ -142,7 +145,8 @@ class Settling:
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
         """Deletes an object on the chain, which first has to know all of its generations."""
-        seen, anchored = self._projection.object(kind, object_id), self._projection.anchored_object(kind, object_id)
+        seen = self._projection.object(kind, object_id)
+        anchored = self._projection.anchored_object(kind, object_id)
         if kind == NAMESPACE:
             await self._empty(namespace_of(object_id))
         elif seen is not None and seen != anchored:

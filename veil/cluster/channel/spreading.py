@@ -68,7 +68,8 @@ class Spreading:
         """Returns once a majority of the organisations has the ledger, which then outlives this node. Raises TooFewReceipts."""
         head = self._ledgers.of(namespace).head
         assert head is not None, "a ledger without an update"
-        seats, payload = self._members.reachable_organisations(), encode(head)
+        seats = self._members.reachable_organisations()
+        payload = encode(head)
         count = sum(await asyncio.gather(*(self._send_to(seat.peer, payload) for seat in seats)))
         if count < majority(self._members.organisations()):
             raise TooFewReceipts(f"only {count} organisations have the update")

@@ -147,12 +147,14 @@ class Standby:
 
     async def _obstacle(self, change: ObjectChange, finalizers: int) -> str:
         """Returns why the change has to wait for blocks; empty if it does not. Raises Conflict, Forbidden."""
-        rights, namespace = Authority(self._projection, self._members.block), namespace_of(change.object_id)
+        rights = Authority(self._projection, self._members.block)
+        namespace = namespace_of(change.object_id)
         if not rights.may_write(namespace, self._account, [change.kind]):
             raise Forbidden(f"{self._account} may not write in the namespace 0x{namespace.hex()}", hint="ask its owner")
         if not rights.is_of_owner(namespace, self._account):
             return "a change in another organisation's namespace needs a block"
-        seen, anchored = self._projection.object(*change.key), self._projection.anchored_object(*change.key)
+        seen = self._projection.object(*change.key)
+        anchored = self._projection.anchored_object(*change.key)
         if seen is not None and seen.deleting:
             raise Conflict(f"object 0x{change.object_id.hex()} is being deleted", hint="wait until it is gone")
         if not change.envelope and any(leaves_data_behind(row) for row in (seen, anchored) if row is not None):

@@ -65,7 +65,8 @@ class Writing:
 
     async def _obstacle(self, kind: int, object_id: ObjectId, finalizers: int) -> str:
         """Returns why this change has to go to the chain; empty if it does not."""
-        anchored, ledger = self._projection.anchored_object(kind, object_id), self._ledgers.of(namespace_of(object_id))
+        anchored = self._projection.anchored_object(kind, object_id)
+        ledger = self._ledgers.of(namespace_of(object_id))
         if kind in WITH_FINALIZERS:
             held = (await self._chain.object_state(kind, object_id)).finalizers if anchored is not None else 0
             if finalizers != held:

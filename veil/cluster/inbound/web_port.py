@@ -128,7 +128,8 @@ class WebPort:
 
     async def _serve(self, connection: socket.socket, address: str, runner: web.AppRunner) -> None:
         assert runner.server is not None
-        loop, handler = asyncio.get_running_loop(), runner.server()
+        loop = asyncio.get_running_loop()
+        handler = runner.server()
         unknown = _Unknown(address, network_of(address))
         self._make_room(unknown.network)
         self._unknown[handler] = unknown

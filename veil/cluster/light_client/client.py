@@ -45,7 +45,8 @@ class LightClient:
         if list(self.seats) != previous_seats:
             log.info("the cluster's seats have changed: this node reads the chain through %d of them", len(self.seats))
             await cancel_and_wait(self._following)
-            self.majority, self._following = SeatMajority(self._mesh, list(self.seats), self._endpoint.announce), None
+            self.majority = SeatMajority(self._mesh, list(self.seats), self._endpoint.announce)
+            self._following = None
         if self._following is None:
             self._following = asyncio.create_task(restart_on_error("following the seats' chain", self.majority.follow))
 
@@ -54,7 +55,8 @@ class LightClient:
 
         The seats of an earlier block may have left, and would then never answer.
         """
-        tip, projection_tip = self.majority.tip, self._projection.tip()
+        tip = self.majority.tip
+        projection_tip = self._projection.tip()
         if tip is None or projection_tip is None or projection_tip.number < tip.block:
             return
         if (seats := sources_in(self._projection)) and seats != self._sources.seats:

@@ -38,7 +38,8 @@ class SeatAnswers:
 
     async def serve_tip(self, _: PeerId, payload: bytes) -> bytes:
         """Answers as soon as the tip differs from the one in the question, and after HOLD_S at the latest."""
-        known_tip, changed = decode(payload, ChainTip), asyncio.Event()
+        known_tip = decode(payload, ChainTip)
+        changed = asyncio.Event()
         unsubscribe = self._projection.subscribe(changed.set)
         try:
             with suppress(TimeoutError):
@@ -54,7 +55,8 @@ class SeatAnswers:
         return encode(tip)
 
     def _tip(self) -> ChainTip | None:
-        block, stands = self._projection.tip(), self._stands()
+        block = self._projection.tip()
+        stands = self._stands()
         return None if block is None or stands is None else ChainTip(block=block.number, stands=stands)
 
     async def serve_calls(self, sender: PeerId, payload: bytes) -> bytes:

@@ -179,7 +179,8 @@ class ChainApplication:
             if why := await self._geth.execute(block):
                 raise ChainUnavailable(f"geth refuses block {block.number}, which the validators decided: {why}")
             await self._geth.make_final(block)
-            self.head, self._applied_s = block, self._clock.monotonic_s()
+            self.head = block
+            self._applied_s = self._clock.monotonic_s()
             self._carrier.saw(block)
         self._decided = block.number
 
@@ -205,7 +206,8 @@ class ChainApplication:
 
     async def _repeat_old_blocks(self) -> list[bytes]:
         """Returns the proposal that repeats the next blocks from before a recovery; empty if this machine lacks one of them."""
-        blocks, size = [], 0
+        blocks = []
+        size = 0
         for number in range(self._decided + 1, self._genesis.start.number + 1)[:REPEATED_BLOCKS]:
             if number > self.head.number:
                 return []
@@ -240,5 +242,6 @@ class ChainApplication:
             return False
         read_at, parties = self._parties
         if read_at != self.head.number:
-            _, parties = self._parties = self.head.number, await self._registry.parties()
+            self._parties = self.head.number, await self._registry.parties()
+            _, parties = self._parties
         return len(removal.signatures) <= len(parties) and len(removal.signed_by(parties)) >= signatures_needed(parties)

@@ -21,7 +21,8 @@ class Withdrawal(msgspec.Struct, frozen=True):
     reason: str = ""
 
 
-WITHDRAWING, WITHDRAWN = Withdrawal("Withdrawing"), Withdrawal("Withdrawn")
+WITHDRAWING = Withdrawal("Withdrawing")
+WITHDRAWN = Withdrawal("Withdrawn")
 
 
 def ask_to_withdraw(directory: Path, now_s: float) -> Withdrawal:
@@ -32,7 +33,8 @@ def ask_to_withdraw(directory: Path, now_s: float) -> Withdrawal:
     try:
         if not files.drain.exists():
             replace_file(files.drain, msgspec.json.encode(WITHDRAWING))
-        answer, answered_s = msgspec.json.decode(files.drain.read_bytes(), type=Withdrawal), files.drain.stat().st_mtime
+        answer = msgspec.json.decode(files.drain.read_bytes(), type=Withdrawal)
+        answered_s = files.drain.stat().st_mtime
     except (OSError, msgspec.DecodeError) as error:
         return Withdrawal("Stays", str(error))
     if answer == WITHDRAWING and now_s - answered_s > ANSWER_DEADLINE_S:

@@ -47,7 +47,8 @@ def prepare(
 
     Other members reach this machine at ``host``. Each of ``peers`` has a HOST or a HOST:PORT.
     """
-    files, address = ChainFiles(directory), ChainAddress(host, port, rpc_port)
+    files = ChainFiles(directory)
+    address = ChainAddress(host, port, rpc_port)
     known = {comet_id(peer): with_port(peer_address, PORT) for peer, peer_address in peers}
     for peer_address in (with_port(host, port), *known.values()):
         if not re.fullmatch(HOST_AND_PORT, peer_address):

@@ -38,7 +38,9 @@ class ListeningPeriod:
         self._signed = signed
         self._is_alone = is_alone and not is_restored
         self._is_restored = is_restored
-        self._began_s = self._moved_s = self._unsure_s = now_s
+        self._began_s = now_s
+        self._moved_s = now_s
+        self._unsure_s = now_s
         self._place = (0, NOTHING)
         self._unsure_height: int | None = None
 
@@ -47,7 +49,8 @@ class ListeningPeriod:
         if self._is_alone and state.validators == (self._key,):
             return self._signed
         if (blocks, state.at) != self._place:
-            self._place, self._moved_s = (blocks, state.at), now_s
+            self._place = (blocks, state.at)
+            self._moved_s = now_s
         peer_steps = [(peer.validator, state.peers_at.get(peer.id, NOTHING)) for peer in peers]
         near = [(validator, step) for validator, step in peer_steps if step.height and abs(step.height - state.at.height) <= 1]
         if self._unsure_height is None or not self._has_heard_enough({validator_id for validator_id, _ in near}, state, now_s):

@@ -46,7 +46,8 @@ class ValidatorRecovery:
         *Bars* list the organisations that may not validate with any key. A running chain gets its first bars only if all machines
         can read them. A restart needs each machine's operator anyway.
         """
-        status, seats = await chain_status(self._files.directory), await self._registry.seats()
+        status = await chain_status(self._files.directory)
+        seats = await self._registry.seats()
         _check_names(names, returning, status, seats)
         lost = _keys_of({*names, *returning}, status, seats)  # by naming a new key, a machine that returns shows that it runs
         removal = SignedRemoval(self._genesis.digest, lost, await self._restart_point(lost) if status.is_overdue else None)
@@ -61,7 +62,8 @@ class ValidatorRecovery:
     async def names(self, removal: SignedRemoval) -> tuple[set[str], set[str]]:
         """Returns the names of the members whose validators are removed, and of those that may validate again."""
         await self._check(removal)
-        seats, before = await self._registry.seats(), (await self._membership()).bars
+        seats = await self._registry.seats()
+        before = (await self._membership()).bars
         were_barred = {seat.name for seat in seats if seat.organisation in before.organisations}
         barred = {seat.name for seat in seats if seat.organisation in (removal.bars or before).organisations}
         owners = await self._registry.names()
@@ -71,7 +73,8 @@ class ValidatorRecovery:
 
     async def warnings(self, removal: SignedRemoval) -> list[str]:
         """Returns warnings about effects of the removal that a signer may not expect."""
-        warnings, version = [], BARRED_VALIDATORS.version
+        warnings = []
+        version = BARRED_VALIDATORS.version
         for validator in (await chain_status(self._files.directory)).validators:
             if validator.key in removal.lost and validator.signs:
                 warnings.append(f"{validator.name} has signed a recent block")
@@ -94,7 +97,8 @@ class ValidatorRecovery:
 
     async def check_effect(self, names: Collection[str], returning: Collection[str]) -> None:
         """Raises Conflict unless ``names`` are removed and ``returning`` are let back: a file has no effect a second time."""
-        membership, seats = await self._membership(), await self._registry.seats()
+        membership = await self._membership()
+        seats = await self._registry.seats()
         for seat in seats:
             is_barred = seat.organisation in membership.bars.organisations
             validates = seat.key in membership.validators and not is_barred

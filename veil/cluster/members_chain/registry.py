@@ -103,7 +103,8 @@ class RegistryReader:
 
     async def parties(self) -> list[ChainParty]:
         """Returns the organisations that have a vote."""
-        voters, members = defaultdict(set), await self.membership()
+        voters = defaultdict(set)
+        members = await self.membership()
         for account in members.accounts if members else ():
             if voter := await self._view("voterOf(address)", "address", "uint64", argument=account.rjust(32, b"\0")):
                 voters[voter[0]].add(account)

@@ -73,8 +73,10 @@ class ChainService:
         self._registry = RegistryReader(self._geth, self._genesis.registry)
         self._comet = CometClient(self._files.comet_socket)
         self._peers = ChainPeers(self._files, self._comet, node, self._genesis.chain_id)
-        self._is_serving = self._may_sign = False
-        self._is_stopping = self._lacks_room = False
+        self._is_serving = False
+        self._may_sign = False
+        self._is_stopping = False
+        self._lacks_room = False
         self._may_stop = asyncio.Event()
         """This event is clear while the machine signs, until its withdrawal has ended."""
         self._may_stop.set()
@@ -116,13 +118,15 @@ class ChainService:
         async with running("geth", geth_setup.arguments(self._files, self._genesis), self._files.root, self._user):
             await until_it_answers(self._geth.block)
             await self._choose_key()
-            self._is_serving = self._may_sign = False
+            self._is_serving = False
+            self._may_sign = False
             while True:
                 log.info("restarting CometBFT: %s", await _ended_by(self._run_comet(), _Restart))
 
     async def _run_comet(self) -> None:
         if (genesis := self._files.read_genesis()) != self._genesis:
-            self._genesis, self._may_sign = genesis, False
+            self._genesis = genesis
+            self._may_sign = False
         if self._files.validator_key.exists() and not self._may_sign:  # a new key has signed nothing
             await self._listen()
         self._may_sign = True
@@ -156,7 +160,8 @@ class ChainService:
                 self._is_serving = True
             log.info("at block %d, %s", application.head.number, "ready to sign" if signs else "listening before it signs")
             empty = EmptyBlocks(self._geth, self._registry, from_hex(self._signer.address))
-            verdict, key = self._files.verdict(self._genesis), self._files.validator().peer_id
+            verdict = self._files.verdict(self._genesis)
+            key = self._files.validator().peer_id
             blocks = BlockWatch(verdict, key, application, self._comet, empty, self._clock)
             loops = (self._watch(application), blocks.run(), _reconnect(blocks), carrier.spread_new(), carrier.spread_waiting())
             work = list(map(tasks.create_task, loops))
@@ -217,7 +222,8 @@ class ChainService:
             while step is None:
                 await asyncio.sleep(LISTEN_S)
                 with suppress(ChainUnavailable):  # CometBFT does not answer this while it applies a block
-                    state, connected = await self._comet.voting(), await self._comet.peers()
+                    state = await self._comet.voting()
+                    connected = await self._comet.peers()
                     step = period.last_step(state, connected, application.head.number, self._clock.monotonic_s())
         self._move_up(step)
 
@@ -245,7 +251,8 @@ class ChainService:
         return is_fresh and self._peer in application.membership.peers and not await self._comet.is_catching_up()
 
     async def _keep_validator(self, application: ChainApplication) -> None:
-        key, logged = self._files.validator().peer_id, WITHDRAWING
+        key = self._files.validator().peer_id
+        logged = WITHDRAWING
         validator = OwnValidator(self._files, application, self._signer, self._address.rpc_url, self._clock)
         while not application.is_retired(key):
             with suppress(ChainUnavailable):  # CometBFT does not answer while it applies a block

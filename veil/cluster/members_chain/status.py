@@ -86,8 +86,11 @@ class ChainStatus:
 async def chain_status(directory: Path) -> ChainStatus:
     """Returns the chain's status. Raises ConfigInvalid without a chain, and ChainUnavailable while its service is not up."""
     files = ChainFiles(directory)
-    genesis, geth, comet = files.read_genesis(), GethClient(files.geth_socket), CometClient(files.comet_socket)
-    voting, head = await comet.voting(), await geth.block()
+    genesis = files.read_genesis()
+    geth = GethClient(files.geth_socket)
+    comet = CometClient(files.comet_socket)
+    voting = await comet.voting()
+    head = await geth.block()
     age_s = max(0.0, time.time() - head.time_s)
     own = Identity.load(files.validator_key).peer_id if files.validator_key.exists() else b""
     verdict = read_verdict(files.verdict(genesis))

@@ -55,14 +55,16 @@ class OwnValidator:
         self._address = Address(files.read_genesis().registry)
         self._registry = RegistryReader(self._geth, self._address)
         self._looked_at = b""
-        self._retry_s = self._asked_s = float("-inf")
+        self._retry_s = float("-inf")
+        self._asked_s = float("-inf")
 
     async def announce(self) -> None:
         """Names the key in the registry once this machine has the newest blocks.
 
         A barred machine waits until its bar is lifted: naming the key then shows that it runs.
         """
-        root, call = self._application.head.state_root, selector("setValidator(bytes32)") + self._key
+        root = self._application.head.state_root
+        call = selector("setValidator(bytes32)") + self._key
         if root == self._looked_at or await self._is_barred():
             return
         in_registry = await self._registry.membership()
@@ -90,7 +92,8 @@ class OwnValidator:
         """
         head = self._application.head
         status = await chain_status(self._files.directory)
-        in_registry, seats = await self._registry.membership(), await self._registry.seats()
+        in_registry = await self._registry.membership()
+        seats = await self._registry.seats()
         validators = {*self._application.membership.validators}
         if status.is_stopped:
             return STOPPED if self._key in validators or any(validator.is_own for validator in status.validators) else WITHDRAWN

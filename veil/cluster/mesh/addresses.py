@@ -50,7 +50,14 @@ class TcpAddress(NamedTuple):
 def parse_place(text: str) -> TcpAddress:
     """Parses the multiaddr of a TCP port. Raises ConfigInvalid for anything else."""
     parts = text.split("/")
-    kind, host, port = (parts[1], parts[2], parts[4]) if len(parts) == 5 and not parts[0] and parts[3] == "tcp" else ("", "", "")
+    if len(parts) == 5 and not parts[0] and parts[3] == "tcp":
+        kind = parts[1]
+        host = parts[2]
+        port = parts[4]
+    else:
+        kind = ""
+        host = ""
+        port = ""
     try:
         if kind in _IP_KINDS:
             host = str(_IP_KINDS[kind](host))

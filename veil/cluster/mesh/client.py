@@ -314,7 +314,8 @@ class LibP2PMesh:
                 logger.error("meshd sent an unexpected %s", type(head).__name__)
 
     async def _serve(self, head: Serve, sealed: bytes) -> None:
-        status, reply = "failed", b""
+        status = "failed"
+        reply = b""
         deadline_s = min(DEADLINE_MAX_S, head.deadline_ms / 1000)
         try:
             async with asyncio.timeout(deadline_s):
@@ -345,7 +346,8 @@ class LibP2PMesh:
         state = PeerState(seen.state)
         after = Member(peer=PeerId(seen.peer), state=state, incarnation=seen.incarnation, metadata=seen.metadata)
         if after.peer == self.peer_id:
-            own, self._own = self._own, after
+            own = self._own
+            self._own = after
             if own.metadata != after.metadata:
                 self._feed.publish(after)
             return

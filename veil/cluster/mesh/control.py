@@ -205,7 +205,8 @@ class Unpacker:
         end = middle + payload_bytes
         if len(self._buffer) < end:
             return None
-        head, payload = bytes(self._buffer[_LENGTHS.size : middle]), bytes(self._buffer[middle:end])
+        head = bytes(self._buffer[_LENGTHS.size : middle])
+        payload = bytes(self._buffer[middle:end])
         del self._buffer[:end]
         return _decode(head), payload
 

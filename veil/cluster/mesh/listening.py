@@ -44,7 +44,8 @@ class ListenPorts:
 
     def forget(self) -> bool:
         """Forgets the remembered multiaddrs. Returns False if there were none."""
-        wished, self.wanted = bool(self.wanted), ()
+        wished = bool(self.wanted)
+        self.wanted = ()
         return wished
 
     def _read(self) -> tuple[str, ...]:

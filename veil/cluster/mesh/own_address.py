@@ -18,7 +18,8 @@ SETTING = "VEIL_LIBP2P_ANNOUNCE"
 
 def own_address(directory: Path, stored: str) -> str:
     """Returns the first host that the node in ``directory`` announces, or ``stored`` if it announces that too, or none."""
-    hosts, spelled = [], stored
+    hosts = []
+    spelled = stored
     with suppress(ConfigInvalid):  # the node reports a faulty file, which must not stop the chain for all members
         hosts = hosts_in(read_env_file(directory / ENV_FILE).get(SETTING, "").split(","))
     with suppress(ValueError):

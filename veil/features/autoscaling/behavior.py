@@ -6,7 +6,8 @@ from math import ceil, inf
 
 from veil.base.types import Obj
 
-UP, DOWN = "scaleUp", "scaleDown"
+UP = "scaleUp"
+DOWN = "scaleDown"
 
 DEFAULTS: dict[str, Obj] = {
     UP: {

@@ -13,7 +13,8 @@ class AutoscalingCapability(Capability):
     """Scales workloads where this node acts, and shows the autoscalers' statuses on all home nodes."""
 
     def __init__(self, node: CoreParts) -> None:
-        state, clock = node.state, node.base.clock
+        state = node.state
+        clock = node.base.clock
         self._settings = node.base.settings
         self._statuses = AutoscalerStatuses(
             mesh=state.mesh,

@@ -10,7 +10,9 @@ from veil.features.autoscaling.proposals import Requests, propose
 from veil.features.autoscaling.readings import ReplicaLoad
 from veil.model.manifest.autoscalers import metrics_of
 
-ABLE, ACTIVE, LIMITED = "AbleToScale", "ScalingActive", "ScalingLimited"
+ABLE = "AbleToScale"
+ACTIVE = "ScalingActive"
+LIMITED = "ScalingLimited"
 
 
 class ScalingVerdict(NamedTuple):
@@ -74,7 +76,8 @@ def decide(spec: Obj, workload: ScaledWorkload, history: ScalingHistory, now_s: 
     The time before ``history`` began, and each look without figures, counts as having asked for the present number. So a
     workload shrinks only after a whole window of figures.
     """
-    replicas, behavior = workload.replicas, spec.get("behavior", {})
+    replicas = workload.replicas
+    behavior = spec.get("behavior", {})
     unchanged = ScalingDecision(replicas=replicas, verdicts={ABLE: FOUND}, history=history.with_asked(replicas, now_s))
     if replicas == 0:
         return replace(unchanged, verdicts={ABLE: FOUND, ACTIVE: _PAUSED}, history=ScalingHistory())
@@ -108,7 +111,8 @@ def _apply_limits(
     spec: Obj, workload: ScaledWorkload, steady: int, history: ScalingHistory, now_s: float
 ) -> tuple[int, ScalingVerdict]:
     """Returns the number nearest to ``steady`` that all limits allow, and the verdict of the narrowest limit."""
-    replicas, behavior = workload.replicas, spec.get("behavior", {})
+    replicas = workload.replicas
+    behavior = spec.get("behavior", {})
     limits = [(steady, _UNLIMITED)]
     if steady < replicas:
         limits.append((spec.get("minReplicas", 1), _TOO_FEW))

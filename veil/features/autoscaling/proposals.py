@@ -36,7 +36,9 @@ def propose(metric: Obj, behavior: Obj, replicas: int, requests: Requests, loads
     source = metric[FIELDS[kind]]
     if fault := _fault(kind, source, requests):
         return MetricProposal(replicas=None, type=kind, words=fault)
-    resource, containers, target = source["name"], _containers(source, requests), source["target"]
+    resource = source["name"]
+    containers = _containers(source, requests)
+    target = source["target"]
     running = [
         load.use.get(resource, {}) for load in loads if not load.is_pending and not (load.is_warming and resource == "cpu")
     ]
@@ -51,7 +53,8 @@ def propose(metric: Obj, behavior: Obj, replicas: int, requests: Requests, loads
         full = max(wanted, Fraction(request))
         current["averageUtilization"] = 100 * sum(used) // (request * len(used))
     else:
-        wanted = full = Fraction(PARSERS[resource](target["averageValue"]))
+        wanted = Fraction(PARSERS[resource](target["averageValue"]))
+        full = wanted
     shares = [amount / wanted for amount in used]
     count = _count(replicas, shares, [full / wanted] * (len(running) - len(used)), len(loads) - len(running), behavior)
     identity = {name: source[name] for name in ("name", "container") if name in source}

@@ -95,7 +95,8 @@ def _load(instance: Obj, use: InstanceUse | None, before: CpuCount | None, now_s
         return ReplicaLoad(is_pending=bool(status) and status.get("reason") != NODE_LOST)
     if before is not None and (before.life != _life(instance) or before.at_s >= now_s):
         before = None
-    cpu, memory = {}, {}
+    cpu = {}
+    memory = {}
     for container in use.containers if use else ():
         memory[container.name] = container.memory_bytes
         if not container.cpu_ms:  # a Kubernetes cluster reports an average, and no CPU time

@@ -25,7 +25,8 @@ def status_of(autoscaler: Obj, verdicts: Mapping[str, ScalingVerdict], fields: O
 
     It keeps only the times of the previous one: old figures would mislead.
     """
-    before, now = autoscaler.get("status") or {}, rfc3339(now_s)
+    before = autoscaler.get("status") or {}
+    now = rfc3339(now_s)
     old_conditions = conditions_of(autoscaler)
     conditions = [
         new_condition(kind, verdict.holds, verdict.reason, verdict.message, before=old_conditions, now=now)
@@ -39,7 +40,8 @@ def news(before: Obj, after: Obj) -> Iterator[tuple[str, str, bool]]:
     """Yields reason and message of each Event between two statuses, and whether it is normal or a warning (True for normal)."""
     known = {(old_condition.get("reason"), old_condition.get("message")) for old_condition in before.get("conditions", ())}
     for condition in after.get("conditions", ()):
-        reason, message = condition.get("reason", ""), condition.get("message", "")
+        reason = condition.get("reason", "")
+        message = condition.get("message", "")
         if (reason, message) in known:
             continue
         if reason == RESCALED:

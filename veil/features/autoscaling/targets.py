@@ -40,7 +40,8 @@ def target_of(autoscaler: Obj, others: Sequence[Obj], workload: Obj | None) -> S
     if withheld_from(workload):
         return _missing(f"the acting home node cannot read {target_name}: apply its manifest again through that node")
     try:
-        is_scaled, requests = scales(autoscaler, workload), _requests(workload["spec"]["template"])
+        is_scaled = scales(autoscaler, workload)
+        requests = _requests(workload["spec"]["template"])
     except (AttributeError, InvalidInput, KeyError, TypeError):  # a writer can seal any template
         return _missing(f"the template of {target_name} is not valid: apply it again")
     if not is_scaled:

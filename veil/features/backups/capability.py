@@ -80,13 +80,15 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
-    owns, settings = state.viewpoint.owns, base.settings.backups
+    owns = state.viewpoint.owns
+    settings = base.settings.backups
     claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, settings=settings)
     return BackupJobs(state.view.access, base.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
 
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
-    store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
+    store = state.store
+    acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     orders = BackupOrders(
         store,
         state.mesh,
@@ -115,7 +117,8 @@ def _make_leftovers(base: Foundation, state: ClusterState, writer: ChainWriter) 
 
 
 def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:
-    claim, space = state.store.find("PersistentVolumeClaim", namespace, name), namespace_id(namespace)
+    claim = state.store.find("PersistentVolumeClaim", namespace, name)
+    space = namespace_id(namespace)
     users = [object_of(workload) for workload in workloads_using(claim, state.store)] if claim is not None else []
     return data_holder(state.view, place, space, users=users, homes=state.view.access.homes(space))
 

@@ -27,7 +27,8 @@ def with_counts(
         stored = live.get(identity)
         if identity[0] != "Workload" or stored is None or not scaling(lasting_autoscalers, stored):
             continue
-        count, described_count = stored["spec"]["replicas"], described.obj["spec"].get("replicas")
+        count = stored["spec"]["replicas"]
+        described_count = described.obj["spec"].get("replicas")
         if described_count is None or (described_count and count):
             # If the API already has an autoscaler, it keeps the count that the workload has at the write.
             sent = _with_replicas(described.obj, None if scaling(live_autoscalers, stored) else count)

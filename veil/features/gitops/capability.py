@@ -16,7 +16,9 @@ class GitOpsCapability(Capability):
     """Shows the statuses of GitSources on all home nodes, and what their next commits would change."""
 
     def __init__(self, node: CoreParts) -> None:
-        base, state, settings = node.base, node.state, node.base.settings
+        base = node.base
+        state = node.state
+        settings = node.base.settings
         self._sources = Sources(mesh=state.mesh, access=state.view.access, store=state.store, acting=state.acting)
         self._previews = Previews(
             state.store,

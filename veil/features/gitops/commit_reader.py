@@ -145,8 +145,10 @@ class CommitReader(Generic[R]):
 
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
         """Returns what the commit describes. Raises ManifestInvalid."""
-        uid, reading = source["metadata"]["uid"], _cache_key(source)
-        known, now_s = self._commits.get(uid), asyncio.get_running_loop().time()
+        uid = source["metadata"]["uid"]
+        reading = _cache_key(source)
+        known = self._commits.get(uid)
+        now_s = asyncio.get_running_loop().time()
         if known is not None and (known.commit, known.reading) == (resolved.commit, reading) and now_s < known.expires_s:
             return known
         if (broken := self._broken.get(uid)) and broken[:2] == (resolved.commit, reading):
@@ -237,7 +239,8 @@ def read_as(source: Obj) -> str:
 
 def is_new_commit(source: Obj, commit: str) -> bool:
     """True if the commit was not applied before, or not as the source says now."""
-    status, reading = source.get("status") or {}, read_as(source)
+    status = source.get("status") or {}
+    reading = read_as(source)
     return commit != status.get("lastAppliedCommit") or reading != status.get("lastAppliedAs", reading)
 
 
@@ -265,14 +268,16 @@ def _cache_key(source: Obj) -> str:
     A source's author chooses its uid, and its server chooses the commit's name. So the digest also covers the repository and the
     namespace.
     """
-    spec, metadata = source["spec"], source["metadata"]
+    spec = source["spec"]
+    metadata = source["metadata"]
     reread_triggers = [(spec.get("credentials") or {}).get("ageKey"), (spec.get("request") or {}).get("at")]
     return digest_of([read_as(source), spec.get("url"), metadata["namespace"], syncs_as_editor(source), reread_triggers])
 
 
 def _without_own_namespace(objects: Sequence[Described], namespace: str) -> tuple[list[Described], list[FieldError]]:
     """Returns the other objects, and warnings. Raises ManifestInvalid for a Namespace that would narrow what is allowed."""
-    others, warnings = [], []
+    others = []
+    warnings = []
     for given in objects:
         if identity_of(given.obj) != ("Namespace", "", namespace):
             others.append(given)

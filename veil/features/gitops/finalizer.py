@@ -35,7 +35,8 @@ def with_finalizer(source: Obj) -> Obj:
 
 def terminating(source: Obj, now: str) -> Obj:
     """Returns the source as it is shown while its finalizer delays its deletion. ``now`` is the default for that time."""
-    metadata, status = metadata_of(source), source.get("status") or {}
+    metadata = metadata_of(source)
+    status = source.get("status") or {}
     if metadata.get("deletionTimestamp") and FINALIZER in (metadata.get("finalizers") or ()):
         return source
     finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))

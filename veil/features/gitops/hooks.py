@@ -9,9 +9,11 @@ from veil.model.manifest.fates.marks import ARGO_HOOK, DELETE_POLICIES, HELM_HOO
 RUN = "veil.dev/hook-run"
 """This label says for which event a hook was started. Labels are on the chain, so the node that acts next sees it."""
 
-SUCCEEDED, FAILED = "Succeeded", "Failed"
+SUCCEEDED = "Succeeded"
+FAILED = "Failed"
 
-PRE_DELETE, POST_DELETE = "pre-delete", "post-delete"
+PRE_DELETE = "pre-delete"
+POST_DELETE = "post-delete"
 
 STORED_PREFIX = "veil-delete-hooks-"
 """The Secrets of :mod:`veil.features.gitops.order.stored_hooks` have such names."""

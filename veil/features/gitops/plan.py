@@ -127,7 +127,12 @@ def contested(facts: Facts) -> frozenset[str]:
 
 def plan(facts: Facts) -> SyncPlan:
     """Compares the commit with the cluster. The neighbours that :func:`contested` names must have been read."""
-    create, change, annotate, drifted, left, claimed = [], [], [], [], [], {}
+    create = []
+    change = []
+    annotate = []
+    drifted = []
+    left = []
+    claimed = {}
     hooks = set()
     left_alone = _left_alone(facts)
     unchanged = {identity: uid for identity, uid in _applied(facts).items() if identity in left_alone}
@@ -150,7 +155,8 @@ def plan(facts: Facts) -> SyncPlan:
                 claimed[identity] = ABOUT_TO_BE_MADE
             continue
         shown = wanted.shown
-        live_annotations, wanted_annotations = _annotations(live), _annotations(shown)
+        live_annotations = _annotations(live)
+        wanted_annotations = _annotations(shown)
         if _differs(shown, live, is_new=_is_new(facts, identity)):
             change.append(wanted.obj)
             drifted.append(identity)
@@ -169,7 +175,10 @@ def plan(facts: Facts) -> SyncPlan:
             continue
         if not _is_in_inventory(facts, identity, live):
             claimed[identity] = _uid(live)
-    remove, waiting, kept, handed_over = {}, {}, {}, []
+    remove = {}
+    waiting = {}
+    kept = {}
+    handed_over = []
     unread = tuple(neighbour.name for neighbour in facts.neighbours.values() if neighbour.describes is None)
     for identity, uid in _candidates(facts).items():
         if any(identity in (neighbour.describes or ()) for neighbour in facts.neighbours.values()):

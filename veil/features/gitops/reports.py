@@ -200,7 +200,8 @@ class SyncReport:
 
     async def _note(self, reason: str, message: str, *, warning: bool = False) -> None:
         """Writes an event. A failure is only logged, because events are just notes for people."""
-        metadata, now = metadata_of(self._source), self._now()
+        metadata = metadata_of(self._source)
+        now = self._now()
         event: Obj = {
             "apiVersion": EVENTS.api_version,
             "kind": "Event",

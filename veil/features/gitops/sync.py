@@ -44,7 +44,9 @@ log = logging.getLogger(__name__)
 NEIGHBOUR_MAX_S = 10.0
 """How long a sync waits for what another source of the namespace describes."""
 
-LOOK_MIN_S, LOOK_MAX_S, LOOK_SHARE = 1.0, 15.0, 0.2
+LOOK_MIN_S = 1.0
+LOOK_MAX_S = 15.0
+LOOK_SHARE = 0.2
 """A sync that waits for a step looks again after this share of the time that it has waited, within these bounds."""
 
 DELETE_HOOK_LOOK_S = 5.0
@@ -130,9 +132,11 @@ class Syncer(Generic[R]):
 
     async def _sync(self, source: Obj, report: SyncReport) -> float | None:
         """Runs one sync. Returns the seconds until the next look if a step is not healthy yet, else None."""
-        status, spec = source.get("status") or {}, source["spec"]
+        status = source.get("status") or {}
+        spec = source["spec"]
         resolved = await self._git.resolve(source)
-        commit, before = resolved.commit, status.get("lastAppliedCommit", "")
+        commit = resolved.commit
+        before = status.get("lastAppliedCommit", "")
         if status.get("lastAttemptedCommit") != commit:
             await report.attempted(commit)
         is_new = is_new_commit(source, commit)
@@ -198,7 +202,8 @@ class Syncer(Generic[R]):
 
         An overdue step that gets healthy later still lets the sync go on.
         """
-        awaited, now_s = (described.commit, obstacle.step), asyncio.get_running_loop().time()
+        awaited = (described.commit, obstacle.step)
+        now_s = asyncio.get_running_loop().time()
         if uid not in self._waiting or self._waiting[uid][0] != awaited:
             self._waiting[uid] = awaited, now_s
         waited_s = now_s - self._waiting[uid][1]
@@ -217,7 +222,8 @@ class Syncer(Generic[R]):
         self, source: Obj, described: ReadCommit | None, resolved: R | None = None, *, is_new: bool = True
     ) -> tuple[Facts, SyncPlan]:
         """Gathers the facts and plans the sync. A source that this node cannot read yet counts as an unreadable neighbour."""
-        metadata, inventory = metadata_of(source), inventory_of(source)
+        metadata = metadata_of(source)
+        inventory = inventory_of(source)
         wanted = dict(described.objects) if described else {}
         live, readable = await self._live(source, (*wanted, *inventory))
         namespace_sources = [
@@ -268,7 +274,8 @@ class Syncer(Generic[R]):
         If its server does not answer soon, what it describes stays unknown: no source waits long for another. Suspending
         ``other`` ends that.
         """
-        metadata, describes = metadata_of(other), None
+        metadata = metadata_of(other)
+        describes = None
         try:
             async with asyncio.timeout(NEIGHBOUR_MAX_S):
                 describes = await self._reader.neighbour(other, source, resolved)

@@ -58,7 +58,8 @@ class Trials:
         try:
             return await self._cluster.apply(obj, written_as=written_as, dry_run=dry_run)
         except VeilError as error:
-            error.message, error.hint = self._conceal(error.message), self._conceal(error.hint)
+            error.message = self._conceal(error.message)
+            error.hint = self._conceal(error.hint)
             if isinstance(error, ManifestInvalid):
                 error.errors = [cause._replace(message=self._conceal(cause.message)) for cause in error.errors]
             raise
@@ -68,7 +69,8 @@ class Trials:
             return described.obj
         if is_hook(described.obj):  # its next run replaces the stored one, so it is tried under a free name
             metadata = described.obj["metadata"] | {"name": f"hook-{digest_of(identity)}"} if live else described.obj["metadata"]
-            described, live = described._replace(obj={**described.obj, "metadata": metadata}), None
+            described = described._replace(obj={**described.obj, "metadata": metadata})
+            live = None
         question = _question(described, live)
         if identity not in self._answers or self._answers[identity][0] != question:
             sent = as_applied(described.obj, self._uid, identity)

@@ -43,7 +43,9 @@ _UNREACHABLE = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its no
 
 class GuestListCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._clock, self._peer = node.state, node.base.clock, node.base.identity.peer_id
+        self._state = node.state
+        self._clock = node.base.clock
+        self._peer = node.base.identity.peer_id
         self._hosted = HostedGuests(node)
         node.state.store.unwritten_kinds.add(GUEST)  # not on disk: a confidential image's name must not outlive its replica
         self._answers: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
@@ -85,7 +87,9 @@ class GuestListCapability(Capability):
             self._answers[peer] = b"", tuple(map(_as_unreachable, guests))
 
     async def _update_store(self) -> None:
-        store, organisations, wanted = self._state.store, self._state.guests, {}
+        store = self._state.store
+        organisations = self._state.guests
+        wanted = {}
         placed = [(peer, guest) for peer, (_, guests) in self._answers.items() for guest in guests]
         placed += [(self._peer, guest) for guest in self._hosted.all()]
         # If two nodes list one replica, the later entry wins: a reachable one, and among those a running one.

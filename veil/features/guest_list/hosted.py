@@ -53,13 +53,16 @@ class HostedGuests:
     def _tasks(self) -> list[HostedGuest]:
         if (slots := self._hosting.slots) is None:
             return []
-        guests, finished, desired = [], 0, self._hosting.agent.desired()
+        guests = []
+        finished = 0
+        desired = self._hosting.agent.desired()
         for key, task in reversed(slots.records.items()):
             is_too_old = task.end is not None and finished == FINISHED_TASKS_MAX
             if is_too_old or self._owns(key.object_id) or task.life != self._life(key.object_id):
                 continue
             finished += task.end is not None
-            report, binding = slots.report(key), binding_of(task.order, task.namespace)
+            report = slots.report(key)
+            binding = binding_of(task.order, task.namespace)
             template = desired[key].spec if key in desired else {"containers": [{"name": name} for name in task.containers]}
             guest = HostedGuest(
                 namespace=task.namespace,

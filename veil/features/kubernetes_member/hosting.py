@@ -45,9 +45,13 @@ class PodHosting:
     def __init__(
         self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, later_parts: LaterParts
     ) -> None:
-        settings, clock, cluster = base.settings, base.clock, base.settings.kubernetes
-        self._settings, self._state = settings, state
-        self._pods, self._quotas = Mirror(namespace, PODS), Mirror(namespace, QUOTAS)
+        settings = base.settings
+        clock = base.clock
+        cluster = base.settings.kubernetes
+        self._settings = settings
+        self._state = state
+        self._pods = Mirror(namespace, PODS)
+        self._quotas = Mirror(namespace, QUOTAS)
         self._heartbeat = heartbeat.LeaseHeartbeat(namespace, clock, PRESETS[settings.preset].lease_s)
         self.capacity = HeldCapacity(
             clock,

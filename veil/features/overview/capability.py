@@ -12,7 +12,9 @@ class OverviewCapability(Capability):
     """Answers the console's first screen."""
 
     def __init__(self, node: CoreParts) -> None:
-        base, state, outlook = node.base, node.state, node.keys.budget.outlook
+        base = node.base
+        state = node.state
+        outlook = node.keys.budget.outlook
         self._overview = ClusterOverview(base.settings, base.chain, state.projection, state.store, outlook, base.clock)
         self._datasets = ServedDatasets(base.settings, base.clock)
 

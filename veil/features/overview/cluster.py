@@ -73,7 +73,8 @@ class ClusterOverview:
         return fields
 
     async def _make_report(self) -> Obj:
-        answers, terms = read_answers(self._directory), ConsentFiles(self._directory).membership()
+        answers = read_answers(self._directory)
+        terms = ConsentFiles(self._directory).membership()
         report = parts.empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
         report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
         report["rights"] = {namespace["metadata"]["name"]: self._rights(namespace) for namespace in self._store.list("Namespace")}

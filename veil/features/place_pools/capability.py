@@ -35,7 +35,9 @@ class PlacePoolsCapability(Capability):
     """Makes pools for the replicas that wait for the committee. Each replica gets one pool at most."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, placement, writer = node.state, node.work.placement, node.upkeep.writer
+        self._state = node.state
+        placement = node.work.placement
+        writer = node.upkeep.writer
         self._random = placement.local.random
         self._host = PoolHost(
             settings=placement.local.settings,
@@ -81,7 +83,8 @@ class PlacePoolsCapability(Capability):
         return workload.generation if workload is not None else None
 
     def _on_instance_event(self, event: WatchEvent) -> None:
-        spec, status = event.object["spec"], event.object.get("status") or {}
+        spec = event.object["spec"]
+        status = event.object.get("status") or {}
         key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
         if event.type == "DELETED" or status.get("node"):
             self._queued.discard(key)
@@ -131,6 +134,7 @@ class PlacePoolsCapability(Capability):
             for envelope in envelopes
             if envelope.pool and self._state.acting.acts(envelope.namespace)
         }
-        before, self._left_over = self._left_over, pools.keys() - self._running.keys()
+        before = self._left_over
+        self._left_over = pools.keys() - self._running.keys()
         for pool_id in before & self._left_over:
             await delete_pool(self._host, pools[pool_id])

@@ -36,7 +36,8 @@ class WaitingWorkload:
 
     @property
     def can_share(self) -> bool:
-        envelope, needs = self.envelope, self.resources.needs
+        envelope = self.envelope
+        needs = self.resources.needs
         is_particular = envelope.anti_affinity or envelope.steering.belongs_to_nodes or envelope.datasets or needs.ports
         is_small = fits_place(self.resources.total(), SMALL)
         return can_take_over(envelope) and not is_particular and is_small and len(self.keys) <= REPLICAS_MAX
@@ -110,5 +111,6 @@ def share_out(workloads: Sequence[WaitingWorkload], places: Iterable[Bound]) -> 
     left = [place for row in rows for place in row if place is not None]
     shared: dict[ObjectId, tuple[Bound, ...]] = {}
     for workload in workloads:
-        shared[workload.envelope.object_id], left = tuple(left[: len(workload.keys)]), left[len(workload.keys) :]
+        shared[workload.envelope.object_id] = tuple(left[: len(workload.keys)])
+        left = left[len(workload.keys) :]
     return {workload_id: share for workload_id, share in shared.items() if share}

@@ -88,9 +88,12 @@ class PlacePool:
 
     async def _wait_for_places(self, until_s: float) -> list[Bound]:
         """Waits for the places that the coordinator is looking for. A place without any report gets one round's time."""
-        loop, settings, pool = asyncio.get_running_loop(), self._host.settings, self.envelope.object_id
+        loop = asyncio.get_running_loop()
+        settings = self._host.settings
+        pool = self.envelope.object_id
         places: dict[int, Bound] = {}
-        asked_s, unheard_s = float("-inf"), loop.time() + settings.commit_s + settings.release_s
+        asked_s = float("-inf")
+        unheard_s = loop.time() + settings.commit_s + settings.release_s
 
         def is_awaited(number: int) -> bool:
             return self.reasons[number] in UNDER_WAY if number in self.reasons else loop.time() < unheard_s

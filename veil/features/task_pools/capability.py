@@ -35,7 +35,9 @@ class TasksCapability(Capability):
     """
 
     def __init__(self, node: CoreParts) -> None:
-        state, base, slots = node.state, node.base, node.work.hosting.slots
+        state = node.state
+        base = node.base
+        slots = node.work.hosting.slots
         self._state = state
         home = TaskHome(
             table=base.journal.task_objects,
@@ -91,7 +93,9 @@ class TasksCapability(Capability):
         return await self._state.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
 
     def _acts(self, name: str) -> bool:
-        access, own, namespace = self._state.view.access, self._state.mesh.peer_id, namespace_id(name)
+        access = self._state.view.access
+        own = self._state.mesh.peer_id
+        namespace = namespace_id(name)
         return access.homes(namespace)[:1] == (own,) and access.writes(own, namespace)
 
     def _namespace_uid(self, name: str) -> str:

@@ -60,15 +60,20 @@ class TaskDesk:
         """Answers a TasksQuestion. A home node learns only of its own tasks. Raises WireInvalid, Unavailable."""
         if not self._slots.is_known:
             raise NodeUnavailable("this node is starting")
-        question, home = decode(payload, TasksQuestion), self._homes.setdefault(peer, _HomeState())
-        is_in_turn, turn = question.turn == home.turn, self._random.bytes(16)
-        home.turn, home.is_called = turn, False
+        question = decode(payload, TasksQuestion)
+        home = self._homes.setdefault(peer, _HomeState())
+        is_in_turn = question.turn == home.turn
+        turn = self._random.bytes(16)
+        home.turn = turn
+        home.is_called = False
         if not is_in_turn:
-            home.news, home.sent = dict.fromkeys(home.keys.values()), {}
+            home.news = dict.fromkeys(home.keys.values())
+            home.sent = {}
             return encode(TasksAnswer(turn=turn, is_obeyed=False))
         self._forget({home.keys[ticket] for ticket in question.drop if ticket in home.keys})
         admissions = {order.ticket: self._admit(peer, order) for order in question.start}
-        stops, wanted = dict(question.stop), (*question.expected, *admissions)
+        stops = dict(question.stop)
+        wanted = (*question.expected, *admissions)
         self._slots.confirm({home.keys[ticket]: stops.get(ticket) for ticket in wanted if ticket in home.keys})
         home.waits_for_room = "later" in admissions.values()
         for key in (home.keys[ticket] for ticket in question.expected if ticket in home.keys):
@@ -134,7 +139,9 @@ class TaskDesk:
 
     async def tend(self) -> None:
         """Ends the tasks of former home nodes, and forgets finished ones beyond the limits. The chain must have been read."""
-        count, size_bytes, to_forget = Counter[str](), Counter[str](), set[ReplicaKey]()
+        count = Counter[str]()
+        size_bytes = Counter[str]()
+        to_forget = set[ReplicaKey]()
         by_end = sorted(self._slots.records.items(), key=lambda entry: entry[1].end.status.observed_s if entry[1].end else 0)
         for key, record in reversed(by_end):
             home = self._homes[PeerId(record.home)]

@@ -53,7 +53,8 @@ class TaskLifecycle:
         self._records.write(*self._after_loss(run, reason, message))
 
     def _after_loss(self, run: Obj, reason: str, message: str) -> tuple[list[Obj], list[Obj]]:
-        task, now_s = self._records.find(task_of(run)), self._clock.now_s()
+        task = self._records.find(task_of(run))
+        now_s = self._clock.now_s()
         template = task["spec"]["template"] if task is not None else {}
         action = FailureAction.COUNT if reason == reasons.DELETED else on_disruption(rules_of(template))
         tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + (action is FailureAction.COUNT)
@@ -66,7 +67,9 @@ class TaskLifecycle:
         self._expiring.pop(name, None)
         if (task := self._records.find(name)) is None:
             return [], []
-        runs, now_s, desired = self._records.instances(name), self._clock.now_s(), desired_of(task)
+        runs = self._records.instances(name)
+        now_s = self._clock.now_s()
+        desired = desired_of(task)
         observations = list(map(observed_of, runs))
         is_deleted = is_once(task) and "deletionTimestamp" in task["metadata"]
         if is_deleted and all(observed.has_ended for observed in observations) and not client_finalizers(finalizers_of(task)):
@@ -86,7 +89,8 @@ class TaskLifecycle:
             if unfinished := [run for run, observed in zip(runs, observations, strict=True) if not observed.has_ended]:
                 return [task | {"status": status}], unfinished
         updated = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}
-        record, ttl_s = ended(updated), task["spec"].get("ttlSecondsAfterFinished")
+        record = ended(updated)
+        ttl_s = task["spec"].get("ttlSecondsAfterFinished")
         if record is not None and ttl_s is not None and not client_finalizers(finalizers_of(task)):
             if updated == task and now_s >= record.at_s + ttl_s:  # watches have been told of its end
                 return [], [*runs, task]

@@ -160,7 +160,9 @@ class HostLinks:
         except VeilError as error:
             log.debug("a host of tasks does not answer: %s", error.message)
             return self._after_silence(link)
-        link.turn, link.silent_since_s = b"", None  # the turn confirms the reports, so it waits until the journal has them
+        # the turn confirms the reports, so it waits until the journal has them
+        link.turn = b""
+        link.silent_since_s = None
         if answer.is_obeyed:
             link.move(newly_sent, link.unsent)
             link.drop.difference_update(drop)
@@ -193,7 +195,8 @@ class HostLinks:
         return tuple(orders)
 
     def _record(self, link: _Link, answer: TasksAnswer) -> None:
-        now_s, reports = self._clock.now_s(), {report.ticket: report for report in answer.reports}
+        now_s = self._clock.now_s()
+        reports = {report.ticket: report for report in answer.reports}
         link.move((*answer.accepted, *reports), link.accepted)
         link.drop |= reports.keys() - link.runs.keys()
         runs = [
@@ -215,7 +218,8 @@ class HostLinks:
 
     def _after_silence(self, link: _Link) -> float | None:
         now_s = self._clock.monotonic_s()
-        link.turn, link.silent_since_s = b"", now_s if link.silent_since_s is None else link.silent_since_s
+        link.turn = b""
+        link.silent_since_s = now_s if link.silent_since_s is None else link.silent_since_s
         is_long = now_s - link.silent_since_s >= SILENT_MAX_S
         for ticket in [*link.unsent, *(chain(link.unsure, link.accepted) if is_long else ())]:
             run = self._get_run(link, ticket)

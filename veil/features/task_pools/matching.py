@@ -51,7 +51,8 @@ def obstacle(pool: Shape, task: Shape) -> str:
         return f"the pool lacks {absent}"
     if task.size.gpu_count and not _has_gpus(wish_of(pool.spec["template"]), wish_of(task.spec["template"])):
         return "the pool names another vendor, gpuModel or gpuMemory"
-    wanted, given = task.spec["placement"], pool.spec["placement"]
+    wanted = task.spec["placement"]
+    given = pool.spec["placement"]
     if task.spec.get("everyNode"):
         return "it runs on every node"
     if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):

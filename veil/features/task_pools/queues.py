@@ -72,7 +72,8 @@ class TaskQueues:
 
     def note(self, run: Obj, *, exists: bool) -> None:
         """Follows a run that was written or removed."""
-        name, task = name_of(run), self._records.find(task_of(run))
+        name = name_of(run)
+        task = self._records.find(task_of(run))
         queue = self.queues.setdefault((name[0], run["status"][POOL]["name"]), PoolQueue())
         is_unfinished = exists and not observed_of(run).has_ended
         if is_unfinished and not leaf_of(run) and (name in queue.waiting or name in queue.held):
@@ -93,7 +94,8 @@ class TaskQueues:
         """Has the held runs judged again, because a pool or an object that they may name has changed."""
         queues = [queue for name, queue in self.queues.items() if name[0] == namespace and queue.held]
         for queue in queues:
-            queue.waiting, queue.held = OrderedDict(queue.held | queue.waiting), {}
+            queue.waiting = OrderedDict(queue.held | queue.waiting)
+            queue.held = {}
 
     def assign(self) -> None:
         """Fills the slots. Raises StorageUnavailable."""
@@ -105,11 +107,14 @@ class TaskQueues:
                 del self.queues[name]
 
     def _fill(self, queue: PoolQueue, pool: Obj | None) -> None:
-        shape, slots, now_s = Shape.from_spec(pool["spec"]) if pool else None, self._open_slots(queue, pool), self._clock.now_s()
+        shape = Shape.from_spec(pool["spec"]) if pool else None
+        slots = self._open_slots(queue, pool)
+        now_s = self._clock.now_s()
         sizes_by_slot: dict[str, list[Figures]] = {leaf: [] for leaf in slots}
         for _, leaf, size in queue.running.values():
             sizes_by_slot.get(leaf, []).append(size)
-        placed, held = [], []
+        placed = []
+        held = []
         for name, size in queue.waiting.items():
             run = self._store.get("Instance", *name)
             if (hindrance := self._hindrance(run, size, shape)) is not None:
@@ -139,7 +144,8 @@ class TaskQueues:
 
     def _hindrance(self, run: Obj, size: Figures, pool: Shape | None) -> tuple[str, str] | None:
         """Returns reason and message if room alone would not let the run start."""
-        task, pool_title = self._store.get("Workload", *task_of(run)), f"the TaskPool {run['status'][POOL]['name']}"
+        task = self._store.get("Workload", *task_of(run))
+        pool_title = f"the TaskPool {run['status'][POOL]['name']}"
         if pool is None:
             return NO_SLOT, f"{pool_title} is gone: apply it again, or delete this task"
         if why := obstacle(pool, Shape(task["spec"], size)):

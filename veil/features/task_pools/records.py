@@ -66,7 +66,8 @@ class TaskRecords:
     def follow_store(self) -> None:
         """Records what clients have changed. A task ends with its namespace, and gives way to a Workload of the chain."""
         for name in list(self._touched):
-            recorded, task = self._table.of(*name), self.find(name)
+            recorded = self._table.of(*name)
+            task = self.find(name)
             if (
                 not recorded
                 or self._is_name_taken(name)

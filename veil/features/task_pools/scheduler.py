@@ -66,7 +66,8 @@ class TaskScheduler:
         self._pods: dict[Name, int] = {}
         self._pods_by_namespace = Counter[str]()
         self._is_started = False
-        self.records.on_written, self.records.on_touched = self._on_record_written, self._wake
+        self.records.on_written = self._on_record_written
+        self.records.on_touched = self._wake
         self.records.restore()
         for kind in ("Workload", "Instance", "ConfigMap", "Secret", "PersistentVolumeClaim"):
             node.store.subscribe(kind, self._on_store_event)

@@ -46,18 +46,23 @@ class PoolSizing:
         await reconcile_each(pools.values(), self._resize, for_what="its number of slots")
 
     async def _resize(self, pool: Obj) -> None:
-        use, queue = self._uses[pool["metadata"]["uid"]], self._queues.queues.setdefault(name_of(pool), PoolQueue())
-        count, generation = pool["spec"]["replicas"], pool["metadata"]["generation"]
+        use = self._uses[pool["metadata"]["uid"]]
+        queue = self._queues.queues.setdefault(name_of(pool), PoolQueue())
+        count = pool["spec"]["replicas"]
+        generation = pool["metadata"]["generation"]
         if use.shrunk_generation != generation:
             queue.ceiling = SLOTS_MAX
         wanted = min(self._wanted_slots(pool, queue, use), queue.ceiling)
         if wanted < count:
-            queue.ceiling, use.shrunk_generation = wanted, generation
+            queue.ceiling = wanted
+            use.shrunk_generation = generation
         if wanted != count:
             await self._apply(Admitted.of(pool | {"spec": pool["spec"] | {"replicas": wanted}}), pool)
 
     def _wanted_slots(self, pool: Obj, queue: PoolQueue, use: _PoolUse) -> int:
-        now_s, bounds, placed = self._clock.monotonic_s(), bounds_of(pool), self._queues.slots(pool)
+        now_s = self._clock.monotonic_s()
+        bounds = bounds_of(pool)
+        placed = self._queues.slots(pool)
         count: int = pool["spec"]["replicas"]
         busy = {number for number, _, _ in queue.running.values()}
         needed = range(count) if queue.waiting else busy | queue.used

@@ -92,7 +92,8 @@ class TaskWriter:
         await (self.delete(obj) if is_task(obj) else self._writer.release(obj))
 
     def _new_task(self, wanted: Admitted, pool: str) -> Obj:
-        parts, random = wanted.parts, self._node.random
+        parts = wanted.parts
+        random = self._node.random
         generation = GENERATIONS[int.from_bytes(random.bytes(8)) % len(GENERATIONS)]
         metadata = {
             "namespace": parts.namespace,
@@ -117,7 +118,8 @@ class TaskWriter:
 
     def _pool_for(self, wanted: Admitted, live: Obj | None) -> str:
         """Returns the pool that runs the object; empty if the chain is to have it. Raises ManifestInvalid, Forbidden."""
-        parts, spec = wanted.parts, wanted.spec
+        parts = wanted.parts
+        spec = wanted.spec
         if parts.kind != "Workload":
             return ""
         if POOL in spec["template"] and not self._node.has_pools():

@@ -22,7 +22,8 @@ from veil.node.parts.capability import CoreParts
 
 log = logging.getLogger(__name__)
 
-HOLDERS_S, OTHERS_S = 30.0, 3600.0
+HOLDERS_S = 30.0
+OTHERS_S = 3600.0
 """How often a node asks the lenders that have held a replica of late, and all others."""
 
 ASKED_AT_ONCE = 32
@@ -36,8 +37,11 @@ ROUNDING = 1.001
 
 class BorrowedHours:
     def __init__(self, node: CoreParts, orders: NamespaceOrders) -> None:
-        self._state, self._peer, self._clock = node.state, node.base.identity.peer_id, node.base.clock
-        self._record, self._peaks = node.base.journal.usage, node.base.journal.usage_peaks
+        self._state = node.state
+        self._peer = node.base.identity.peer_id
+        self._clock = node.base.clock
+        self._record = node.base.journal.usage
+        self._peaks = node.base.journal.usage_peaks
         self._orders = orders
         self._asked_s: dict[PeerId, float] = {}
         self._owing: set[PeerId] = set()
@@ -85,7 +89,8 @@ class BorrowedHours:
             await asyncio.gather(*(self._fetch(lender, namespaces, until_ms) for lender in lenders))
 
     async def _fetch(self, lender: NodeRow, namespaces: set[NamespaceId], until_ms: int) -> None:
-        peer, has_more = lender.peer, True
+        peer = lender.peer
+        has_more = True
         self._asked_s[peer] = self._clock.monotonic_s()
         try:
             async with asyncio.timeout(FETCH_S), self._one_at_a_time[peer]:
@@ -102,7 +107,8 @@ class BorrowedHours:
 
     def _spans(self, lender: NodeRow, namespaces: set[NamespaceId], statement: UsageStatement) -> list[UsageSpan]:
         """Returns the statement's hours, without the namespaces whose record other nodes keep. Raises WireInvalid."""
-        spans, name = [], self._state.guests.name_of(lender.organisation)
+        spans = []
+        name = self._state.guests.name_of(lender.organisation)
         for line in statement.lines:
             if line.namespace not in namespaces:
                 continue

@@ -30,7 +30,10 @@ from veil.node.parts.capability import Capability, CoreParts
 
 log = logging.getLogger(__name__)
 
-LENT_S, BORROWED_S, ORDERS_S, TIDY_S = 1.0, 10.0, 60.0, 3600.0
+LENT_S = 1.0
+BORROWED_S = 10.0
+ORDERS_S = 60.0
+TIDY_S = 3600.0
 ORDERS_REST_S = 0.5
 SUMS_DEADLINE_S = 3 * FETCH_S
 
@@ -122,7 +125,8 @@ class UsageCapability(Capability):
             raise Unavailable("this node is still reading the chain", hint="try again in a moment")
         self._lent.count()
         counted = {self._peer: self._lent.counted_ms} | await self._borrowed.catch_up(edges[-1])
-        record, meters = self._journal.usage, []
+        record = self._journal.usage
+        meters = []
         for number, meter in record.meters(edges[0], edges[-1]).items():
             steps = tuple((step, hours.pack()) for step, hours in enumerate(record.hours(number, edges)) if any(hours))
             meters.append(MeterSums(meter.side, meter.machine, meter.namespace, meter.partner, meter.partner_name, steps))
@@ -132,7 +136,8 @@ class UsageCapability(Capability):
 
     def _former_machines(self, since_ms: int, until_ms: int) -> dict[PeerId, int]:
         """Returns the nodes that may have left with hours of the period, and up to when this node has their hours."""
-        own, former = self._state.projection.node(self._peer), {}
+        own = self._state.projection.node(self._peer)
+        former = {}
         for node, left_ms in self._note_departures():
             counted_ms = self._journal.usage.counted_ms(node.peer)
             is_sibling = own is not None and node.organisation == own.organisation
@@ -142,7 +147,8 @@ class UsageCapability(Capability):
 
     def _note_departures(self) -> list[tuple[NodeRow, int]]:
         """Returns each node that has left, with the time at which this node first saw that. It journals new departures."""
-        counters, departures = self._journal.counters, []
+        counters = self._journal.counters
+        departures = []
         for node in self._state.projection.nodes():
             if node.proven and node.status in ("Leaving", "Gone"):
                 if not counters.value(name := f"usage-left-ms/{node.peer.hex()}/{node.registered_rv}"):
@@ -163,7 +169,9 @@ class UsageCapability(Capability):
 
     async def _tidy(self) -> None:
         self._note_departures()
-        now_ms, record, peaks = self._now_ms(), self._journal.usage, self._journal.usage_peaks
+        now_ms = self._now_ms()
+        record = self._journal.usage
+        peaks = self._journal.usage_peaks
         for number in record.meters(0, now_ms):
             record.thin(number, now_ms)
             await asyncio.sleep(0)

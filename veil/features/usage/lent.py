@@ -33,8 +33,12 @@ class LentHours:
     """Follows the bindings, and writes their hours to the journal. What it has counted up to ``counted_ms`` is final."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._placement, self._agent = node.state, node.work.placement, node.work.hosting.agent
-        self._peer, self._clock, self._record = node.base.identity.peer_id, node.base.clock, node.base.journal.usage
+        self._state = node.state
+        self._placement = node.work.placement
+        self._agent = node.work.hosting.agent
+        self._peer = node.base.identity.peer_id
+        self._clock = node.base.clock
+        self._record = node.base.journal.usage
         self._started_ms = int(self._clock.now_s() * SECOND_MS)
         self.counted_ms = self._record.counted_ms(self._peer) or self._started_ms
         self._staying: dict[ReplicaKey, _Stay] = {}
@@ -59,7 +63,8 @@ class LentHours:
         stays = [*self._ended, *(replace(stay, until_ms=now_ms) for stay in self._staying.values())]
         if stays:
             self._record.add(self._peer, _spans(stays, self.counted_ms, now_ms), now_ms)
-        self.counted_ms, self._ended = now_ms, []
+        self.counted_ms = now_ms
+        self._ended = []
         for key, stay in list(self._staying.items()):  # a namespace can change hands
             if meter := self._meter_of(key):
                 self._staying[key] = replace(stay, meter=meter)
@@ -88,7 +93,8 @@ class LentHours:
         """Returns the meter under which the replica's hours are counted; None for the organisation's own work."""
         if self._state.viewpoint.owns(key.object_id) or self._placement.is_outlived(key.object_id):
             return None
-        borrower, own = self._state.guests.organisation(key.object_id), self._state.projection.node(self._peer)
+        borrower = self._state.guests.organisation(key.object_id)
+        own = self._state.projection.node(self._peer)
         if own is None or borrower in (UNKNOWN, own.organisation):
             return None
         return UsageMeter(LENT, self._peer, key.namespace_id, borrower, self._state.guests.name_of(borrower))
@@ -97,7 +103,9 @@ class LentHours:
         """Adds the time in which guests that are still wanted ran without this process. Returns False until that is known."""
         if not self._inherited:
             return True
-        placement, now_s, guests = self._placement, self._clock.monotonic_s(), {}
+        placement = self._placement
+        now_s = self._clock.monotonic_s()
+        guests = {}
         self._resume_by_s = self._resume_by_s or now_s + RESUME_MAX_S
         for binding in placement.bindings():
             if binding.key in self._inherited and binding.state == "bound" and (meter := self._meter_of(binding.key)):

@@ -42,8 +42,11 @@ class _Order:
 
 class NamespaceOrders:
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._peer, self._clock = node.state, node.base.identity.peer_id, node.base.clock
-        self._peaks, self._counters = node.base.journal.usage_peaks, node.base.journal.counters
+        self._state = node.state
+        self._peer = node.base.identity.peer_id
+        self._clock = node.base.clock
+        self._peaks = node.base.journal.usage_peaks
+        self._counters = node.base.journal.counters
         self._synced_ms = self._counters.value(SYNCED_COUNTER)
         self._orders: dict[_Template, _Order] = {}
         self.active = self._peaks.namespaces()
@@ -63,12 +66,14 @@ class NamespaceOrders:
             return
         await asyncio.gather(*(self._fetch_size(template, wanted[template]) for template in wanted.keys() - self._orders.keys()))
         for template, envelope in wanted.items():
-            order, namespace = self._orders.get(template), namespace_of(template[0])
+            order = self._orders.get(template)
+            namespace = namespace_of(template[0])
             if order is None:  # its resources are still on their way
                 self._written.add((KINDS["Workload"], template[0]))
             elif envelope.replicas > order.replicas:
                 more = order.size.times(envelope.replicas - order.replicas)
-                order.replicas, order.seen_s = envelope.replicas, self._clock.monotonic_s()
+                order.replicas = envelope.replicas
+                order.seen_s = self._clock.monotonic_s()
                 self._totals[namespace] = Amounts.total([more, self._totals.get(namespace, Amounts.total(()))])
                 self._peaks.note(namespace, int(self._clock.now_s() * SECOND_MS), self._totals[namespace])
                 self.active.add(namespace)
@@ -79,13 +84,16 @@ class NamespaceOrders:
         new = wanted.keys() - self._orders.keys()
         await asyncio.gather(*(self._fetch_size(template, wanted[template]) for template in new))
         learnt = {namespace_of(template[0]) for template in new if template in self._orders}
-        now_s, now_ms, holders = self._clock.monotonic_s(), int(self._clock.now_s() * SECOND_MS), self._state.reports.holders
+        now_s = self._clock.monotonic_s()
+        now_ms = int(self._clock.now_s() * SECOND_MS)
+        holders = self._state.reports.holders
         held = {key[:2] for workload, _, _ in self._orders for key in holders.places_of(workload)}
         asked = defaultdict(list)
         for template, order in list(self._orders.items()):
             replicas = wanted[template].replicas if template in wanted else order.replicas if template[:2] in held else 0
             if replicas >= order.replicas or now_s > order.seen_s + LINGER_S:
-                order.replicas, order.seen_s = replicas, now_s
+                order.replicas = replicas
+                order.seen_s = now_s
             if not order.replicas and template not in wanted:
                 del self._orders[template]
             asked[namespace_of(template[0])].append(order.size.times(order.replicas))
@@ -93,7 +101,8 @@ class NamespaceOrders:
         unsure = {namespace_of(workload) for workload, _ in unknown}  # as with an older template after a restart
         since_ms = (self._synced_ms or now_ms) - CLOCK_SLACK_MS  # a new order may be as old as the last look
         for namespace in self.active | asked.keys():
-            total = self._totals[namespace] = Amounts.total(asked[namespace])
+            total = Amounts.total(asked[namespace])
+            self._totals[namespace] = total
             if namespace in unsure:
                 total = Amounts.largest((total, self._peaks.at(namespace, now_ms)))
             if namespace in learnt and since_ms // HOUR_MS < now_ms // HOUR_MS:

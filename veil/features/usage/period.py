@@ -16,7 +16,8 @@ _STEPS_MS = (SECOND_MS, 10 * SECOND_MS, MINUTE_MS, 5 * MINUTE_MS, HOUR_MS, 6 * H
 
 def edges_of(since: str, until: str, now_ms: int) -> tuple[int, ...]:
     """Returns the period's start, the ends of its steps, and its end, which is now at the latest. Raises InvalidInput."""
-    since_ms, until_ms = _moment_ms("since", since, now_ms), _moment_ms("until", until, now_ms)
+    since_ms = _moment_ms("since", since, now_ms)
+    until_ms = _moment_ms("until", until, now_ms)
     if since_ms >= until_ms:
         raise InvalidInput(
             "the period is empty, or finer than the record of that time",

@@ -18,17 +18,21 @@ CHANGES_MAX = 512
 
 class LenderStatements:
     def __init__(self, node: CoreParts, lent: LentHours) -> None:
-        self._projection, self._access, self._record = node.state.projection, node.state.view.access, node.base.journal.usage
+        self._projection = node.state.projection
+        self._access = node.state.view.access
+        self._record = node.base.journal.usage
         self._lent = lent
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Answers a StatementQuestion. Raises Forbidden, WireInvalid, StorageUnavailable."""
-        question, asker = decode(payload, StatementQuestion), self._projection.members().get(sender)
+        question = decode(payload, StatementQuestion)
+        asker = self._projection.members().get(sender)
         if asker is None or asker.confirmed_operator is None:
             raise Forbidden("only a member's organisation gets its hours")
         if self._lent.counted_ms < question.until_ms:
             self._lent.count()
-        since_ms, until_ms = question.since_ms, max(question.since_ms, min(question.until_ms, self._lent.counted_ms))
+        since_ms = question.since_ms
+        until_ms = max(question.since_ms, min(question.until_ms, self._lent.counted_ms))
         meters = {
             number: meter for number, meter in self._record.meters(since_ms, until_ms).items() if self._is_for(asker, meter)
         }

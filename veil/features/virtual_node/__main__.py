@@ -37,7 +37,8 @@ async def _serve(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteN
     """Runs all parts until SIGTERM. It registers the Node first, so that it touches no Pod of a real machine with that name."""
     service = await client.get(CORE_SERVICES, COMPONENT, settings.namespace)
     settings = replace(settings, link_host=service["spec"]["clusterIP"])
-    cluster, context = OwnKubernetes(client, settings.node_name, SystemClock()), await server_context(client)
+    cluster = OwnKubernetes(client, settings.node_name, SystemClock())
+    context = await server_context(client)
     certificate = ServingCertificate(settings, cluster, context)
     node = NodeRegistration(settings, cluster, veil, certificate)
     await node.renew()

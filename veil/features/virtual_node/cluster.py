@@ -61,7 +61,8 @@ class OwnKubernetes:
 
     async def report(self, obj: Obj, reason: str, message: str, *, kind: str = "Pod", normal: bool = False) -> None:
         """Writes an Event about ``obj``, unless it has a recent one with this reason and message. A failure is only logged."""
-        metadata, now_s = obj["metadata"], self.clock.now_s()
+        metadata = obj["metadata"]
+        now_s = self.clock.now_s()
         while self._reported_s and self._reported_s[oldest := next(iter(self._reported_s))] < now_s - EVENT_REPEAT_S:
             del self._reported_s[oldest]
         if (key := (metadata["uid"], reason, message[:EVENT_MAX_CHARS])) in self._reported_s:

@@ -23,7 +23,8 @@ LOOK_S = 1.0
 
 async def remove(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteNamespace) -> None:
     """Ends the Pods, then stops the virtual node and removes its Node. The Pods' network goes through the virtual node."""
-    name, node = settings.node_name, await client.find(CORE_NODES, settings.node_name)
+    name = settings.node_name
+    node = await client.find(CORE_NODES, settings.node_name)
     if node is not None and not is_virtual(node):
         return
     log.info("ending %d remote Pods", len(await veil.own(PODS)))

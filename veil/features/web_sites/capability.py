@@ -25,7 +25,10 @@ class SitesCapability(Capability):
     """Serves the Ingresses that lead to this node, and gets their certificates."""
 
     def __init__(self, node: CoreParts) -> None:
-        state, settings, peer, clock = node.state, node.base.settings, node.base.identity.peer_id, node.base.clock
+        state = node.state
+        settings = node.base.settings
+        peer = node.base.identity.peer_id
+        clock = node.base.clock
         self._state = state
         self._later_parts = node.later_parts
         self._carrier = node.work.hosting.services

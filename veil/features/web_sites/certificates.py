@@ -29,7 +29,8 @@ PERIOD_S = 10.0
 SETTLED_S = 20.0
 """How long to wait before an order, so that all home nodes answer for a new name. They check every few seconds."""
 
-AGAIN_S, AGAIN_MAX_S = 900.0, 6 * 3600.0
+AGAIN_S = 900.0
+AGAIN_MAX_S = 6 * 3600.0
 """The pause after a refusal, which doubles each time. Let's Encrypt allows five failures of a name in an hour."""
 
 ACCOUNT_KEY = "account.json"
@@ -89,7 +90,8 @@ class SiteCertificates:
                     )
 
     async def _renew_if_due(self, ingress: Obj, name: str, names: tuple[str, ...]) -> None:
-        (namespace, _), now_s = key_of(ingress), self._clock.now_s()
+        (namespace, _) = key_of(ingress)
+        now_s = self._clock.now_s()
         secret = self._store.find("Secret", namespace, name)
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
@@ -140,7 +142,8 @@ class SiteCertificates:
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:
     """True if a certificate has to be got: there is none, it lacks a name, or a third of its time is left. Pure."""
     try:
-        span, certified = span_of(pem), names_in(pem)
+        span = span_of(pem)
+        certified = names_in(pem)
     except ValueError:
         return True
     return not certified >= {*names} or now_s > span.end_s - (span.end_s - span.begin_s) / 3

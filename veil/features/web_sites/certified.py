@@ -13,7 +13,8 @@ from veil.base.processes import libc
 from veil.base.types import Obj
 from veil.errors import InvalidInput
 
-CERTIFICATE, KEY = "tls.crt", "tls.key"
+CERTIFICATE = "tls.crt"
+KEY = "tls.key"
 TLS = "kubernetes.io/tls"
 
 

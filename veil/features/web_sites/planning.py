@@ -24,7 +24,8 @@ Find = Callable[[str, str, str], Obj | None]
 Key = tuple[str, str]
 """An Ingress, by namespace and name."""
 
-ACCOUNT, THUMBPRINT = "acme-account", "thumbprint"
+ACCOUNT = "acme-account"
+THUMBPRINT = "thumbprint"
 """The name of the Secret with a namespace's ACME account, and the key of the account's thumbprint in it.
 
 Issuers ask for the thumbprint, and get it in the clear, as base64.
@@ -71,9 +72,12 @@ def plan_sites(
     }
     routes: dict[str, dict[tuple[str, bool], list[SiteRoute]]] = {}
     certified: dict[str, dict[str, None]] = {}
-    redirected, proven = set[str](), set[str]()
+    redirected = set[str]()
+    proven = set[str]()
     for ingress in ordered:
-        (namespace, _), spec, own_problems = key_of(ingress), ingress["spec"], problems[key_of(ingress)]
+        (namespace, _) = key_of(ingress)
+        spec = ingress["spec"]
+        own_problems = problems[key_of(ingress)]
         taken = [host for host in claimed_hosts(spec) if holders[host] != namespace]
         own_problems += [Problem("HostTaken", f"namespace {holders[host]} has {host or 'all other hosts'}") for host in taken]
         for host in claimed_hosts(spec):

@@ -108,7 +108,8 @@ class Agent:
         on_gone: Callable[[ReplicaKey], None] = lambda key: None,
         random: Random | None = None,
     ) -> None:
-        networks, consent = setup.networks, setup.consent
+        networks = setup.networks
+        consent = setup.consent
         self._runtime = runtime
         self._clock = clock
         self._networks = networks

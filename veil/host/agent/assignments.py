@@ -36,7 +36,9 @@ class Assignments:
 
     def assign(self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey]) -> set[ReplicaKey]:
         """Replaces the desired Instances. Returns the keys that are new, changed, or not wanted any more."""
-        before, self._desired, self.ended = self._desired, dict(desired), frozenset(ended)
+        before = self._desired
+        self._desired = dict(desired)
+        self.ended = frozenset(ended)
         self.is_known = True
         return {key for key in before.keys() | self._desired.keys() if before.get(key) != self._desired.get(key)}
 
@@ -116,7 +118,8 @@ class Plans:
         """Returns the Instance's plan. Raises InvalidInput for a template that cannot be run."""
         cached = self._made.get(desired.key)
         if cached is None or cached[0] != desired:
-            cached = self._made[desired.key] = (desired, self._make(desired))
+            cached = (desired, self._make(desired))
+            self._made[desired.key] = cached
         return cached[1]
 
     def current(self) -> dict[ReplicaKey, InstancePlan]:

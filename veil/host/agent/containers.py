@@ -53,7 +53,8 @@ class Containers:
 
         It cuts a running stop short if ``grace`` says to end that Instance at once.
         """
-        hurried, self._grace = grace.at_once - self._grace.at_once, grace
+        hurried = grace.at_once - self._grace.at_once
+        self._grace = grace
         for id in [id for id in self._stopping if self._owners.get(id) in hurried]:
             self._stopping[id].cancel()
 
@@ -104,7 +105,8 @@ class Containers:
         try:
             view = await self._runtime.start(id)
         finally:
-            is_unchanged, _ = self._changed_at.get(id) == turn, self._touch(id)
+            is_unchanged = self._changed_at.get(id) == turn
+            _ = self._touch(id)
         if is_unchanged:  # it has not ended meanwhile
             self._views[id] = view
 
@@ -115,7 +117,8 @@ class Containers:
             self._touch(id)
 
     async def _stop(self, id: str, grace_s: float) -> None:
-        stopping = self._stopping[id] = asyncio.ensure_future(self._end(id, grace_s))
+        stopping = asyncio.ensure_future(self._end(id, grace_s))
+        self._stopping[id] = stopping
         try:
             await asyncio.wait((stopping,))
         finally:

@@ -77,7 +77,8 @@ class DatasetGuard:
 
     async def prepare(self, key: ReplicaKey, plan: InstancePlan) -> None:
         """Checks all containers of the Instance, and mounts its datasets. Raises Forbidden, OSError."""
-        request, refusals = self._checked_request(key, plan), []
+        request = self._checked_request(key, plan)
+        refusals = []
         for planned in plan.everything:  # all, so that the operator sees at once what there is to approve
             manifest = "" if _pinned_digest(planned) else await self._admission.images.loaded(planned.spec.image, own=plan.own)
             try:
@@ -127,7 +128,8 @@ class DatasetGuard:
         if revoked := use.granted - _granted(request):
             return f"the site has withdrawn its permission for {', '.join(sorted(revoked))}"
         for planned in [planned for planned in plan.everything if planned.spec.id in running]:
-            program, signers = _program(request, planned, running[planned.spec.id].manifest), use.runs[planned.spec.id].signers
+            program = _program(request, planned, running[planned.spec.id].manifest)
+            signers = use.runs[planned.spec.id].signers
             for terms in request.terms:
                 signed = signers.get(terms.dataset.name) in {signer.words for signer in terms.dataset.signers}
                 if terms.objection(program, signed=signed):
@@ -186,7 +188,8 @@ class DatasetGuard:
 
     async def _judge(self, request: _DatasetRequest, planned: Planned, manifest: str) -> dict[str, str]:
         """Returns the signers that admit the container, by dataset, where it needs one. Raises Forbidden."""
-        program, signers = _program(request, planned, manifest), {}
+        program = _program(request, planned, manifest)
+        signers = {}
         reference = parse_reference(planned.spec.image)
         login = request.plan.logins.find(reference.registry, reference.repository)
         for terms in request.terms:
@@ -198,7 +201,8 @@ class DatasetGuard:
                 if verdict is None:
                     raise Forbidden(f"dataset {terms.dataset.name}: the site is verifying the image's signature", hint="wait")
                 if verdict.signer is not None:
-                    objection, signers[terms.dataset.name] = terms.objection(program, signed=True), verdict.signer.words
+                    objection = terms.objection(program, signed=True)
+                    signers[terms.dataset.name] = verdict.signer.words
                 elif not terms.knows_image(program.digests) and not verdict.is_final:
                     objection += ", and cannot verify its signature now"
                 elif not terms.knows_image(program.digests):
@@ -234,7 +238,8 @@ def _granted(request: _DatasetRequest) -> frozenset[str]:
 
     The connections come from the plan, which the firewall enforces: the terms may have changed since the plan was made.
     """
-    datasets, network = [terms.dataset for terms in request.terms], request.plan.network
+    datasets = [terms.dataset for terms in request.terms]
+    network = request.plan.network
     reach = network.reach if network is not None and network.reach is not None else SiteLimit()
     return frozenset(
         (

@@ -69,7 +69,10 @@ class Observation:
 
 def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation) -> Decision:
     """Returns the next actions, and when to look again."""
-    histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
+    histories = seen.histories
+    healths = seen.healths
+    began_s = seen.began_s
+    now_s = seen.now_s
     by_id = {container.id: container for container in actual}
     sidecars_last = (*(planned for planned in plan.everything if not planned.sidecar), *reversed(plan.sidecars))
     ephemeral_stops = [Action(verb=Verb.STOP, id=added.id) for added in actual if is_added(added.labels) and is_running(added)]

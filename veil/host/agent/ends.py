@@ -21,7 +21,8 @@ from veil.model.wire.peers.containers import (
     ContainerReport,
 )
 
-UNSEEN, UNSEEN_CODE = "Unknown", 255
+UNSEEN = "Unknown"
+UNSEEN_CODE = 255
 """Kubernetes shows this reason and this exit code for an end that no process saw."""
 
 
@@ -64,7 +65,8 @@ def container_reports(
     by_id = {container.id: container for container in actual}
 
     def report(planned: Planned) -> ContainerReport:
-        container, history = by_id.get(planned.spec.id), seen.histories[planned.name]
+        container = by_id.get(planned.spec.id)
+        history = seen.histories[planned.name]
         health = seen.healths.get(planned.name, ContainerHealth())
         return ContainerReport(
             name=planned.name,

@@ -56,7 +56,9 @@ class EphemeralContainers:
 
         Raises InvalidInput, Conflict, AlreadyExists, LimitExceeded, Unavailable.
         """
-        key, plan, planned = desired.key, self._plans.of(desired), self._plans.of_ephemeral(desired, container)
+        key = desired.key
+        plan = self._plans.of(desired)
+        planned = self._plans.of_ephemeral(desired, container)
         parse_reference(planned.spec.image)
         _check_runtime(runtime, plan, planned)
         if not self._assignments.goes_on(key) or not self._parts.logs.containers(key.text):
@@ -87,7 +89,8 @@ class EphemeralContainers:
                 await self._start(key, plan, planned)
         by_name = _ephemeral_among(await self._parts.containers.of(key))
         for name in list(self.of(key)):
-            container, history = by_name.get(name), self._executor.history(key, name)
+            container = by_name.get(name)
+            history = self._executor.history(key, name)
             if name in self._plans.ephemeral.get(key, ()) and (is_running(container) or not history.started):
                 continue
             if container is not None:
@@ -100,7 +103,8 @@ class EphemeralContainers:
             wanted.pop(name, None)
 
     async def _start(self, key: ReplicaKey, plan: InstancePlan, planned: Planned) -> None:
-        name, troubles = planned.name, self._parts.troubles
+        name = planned.name
+        troubles = self._parts.troubles
         if not self._assignments.goes_on(key):
             return self._give_up(key, planned, UNSEEN, "the pod has ended")
         actions = tuple(Action(verb=verb, id=planned.spec.id, container=name) for verb in (Verb.CREATE, Verb.START))
@@ -114,7 +118,8 @@ class EphemeralContainers:
         """Records that a container did not start. The message also goes into its log, which `kubectl debug` prints."""
         del self._plans.ephemeral[key][planned.name]
         self._parts.images.do_without(key, planned.spec.image)
-        why = self.of(key)[planned.name] = message.encode()[:_WHY_MAX_BYTES]
+        why = message.encode()[:_WHY_MAX_BYTES]
+        self.of(key)[planned.name] = why
         end = RunEnd(reason, NOT_STARTED_CODE, 0.0, self._parts.clock.now_s())
         with suppress(OSError, StorageUnavailable):  # its end shows as unknown
             self._executor.remember(key, planned.name, History(end=end))
@@ -123,9 +128,11 @@ class EphemeralContainers:
 
     def reports(self, key: ReplicaKey, actual: Collection[Container]) -> tuple[ContainerReport, ...]:
         """Returns a report on each ephemeral container of the Instance."""
-        by_name, reports = _ephemeral_among(actual), []
+        by_name = _ephemeral_among(actual)
+        reports = []
         for name, why in self.of(key).items():
-            container, history = by_name.get(name), self._executor.history(key, name)
+            container = by_name.get(name)
+            history = self._executor.history(key, name)
             if container is not None and is_running(container):
                 reports.append(ContainerReport(name=name, started_s=int(container.started_s)))
             elif name in self._plans.ephemeral.get(key, ()) and not history.started:

@@ -249,7 +249,8 @@ class Executor:
 
     async def _choose_disk(self, instance: str, plan: InstancePlan) -> None:
         """Puts a new guest on the guests' file system. An Instance stays on the disk on which it began. Raises NotFound."""
-        volumes, logs = self._volumes, self._logs.paths
+        volumes = self._volumes
+        logs = self._logs.paths
         is_lent = volumes.guest_folder(instance) is not None
         if not is_lent and not plan.own and volumes.guests.is_wanted:
             is_lent = not (logs.instance(instance).exists() or (volumes.home(instance) / "disk").exists())
@@ -357,7 +358,8 @@ class Executor:
 
     def _remember_start(self, key: ReplicaKey, action: Action) -> None:
         """Records a start before it happens: a crash in between may count one start too many, never one too few."""
-        history, now_s = self.history(key, action.container), self._clock.now_s()
+        history = self.history(key, action.container)
+        now_s = self._clock.now_s()
         if action.verb is Verb.RESTART:
             history = restarted(history, ended_s=action.ended_s, now_s=now_s)
         else:

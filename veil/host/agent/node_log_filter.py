@@ -50,7 +50,8 @@ class FigureFilter(logging.Filter):
         return _NUMBER.sub(self._mask_figure, text)
 
     def _mask_figure(self, match: re.Match[str]) -> str:
-        number, unit = match[1], match[2] or ""
+        number = match[1]
+        unit = match[2] or ""
         is_hidden = number in self._figures and (unit or len(number) >= PLAIN_DIGITS)
         return HIDDEN + unit if is_hidden else match[0]
 

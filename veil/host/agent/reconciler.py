@@ -191,7 +191,9 @@ class InstanceReconciler:
             asked_s = plan.grace_s if desired is None or desired.stop_s is None else desired.stop_s
             return min(asked_s, DATASET_GRACE_MAX_S) if plan.datasets else asked_s
 
-        running, first_grace_s, began_s = list(filter(is_running, actual)), grace_s(), self._clock.monotonic_s()
+        running = list(filter(is_running, actual))
+        first_grace_s = grace_s()
+        began_s = self._clock.monotonic_s()
         await self._decide(key, plan)
         stopping = asyncio.create_task(self._containers.stop_all(running, grace_s=first_grace_s))
         try:
@@ -273,7 +275,8 @@ class InstanceReconciler:
             for container in await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         }
         for planned in [planned for planned in plan.everything if planned.spec.id in by_id]:
-            container, history = by_id[planned.spec.id], self._executor.history(key, planned.name)
+            container = by_id[planned.spec.id]
+            history = self._executor.history(key, planned.name)
             by_id[container.id] = as_remembered(plan, planned, container, history)
             if (end := last_end(container, history)) == history.end:
                 continue
@@ -302,7 +305,8 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         if plan.is_ending:
-            status, cause = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key)), ""
+            status = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key))
+            cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""

@@ -71,7 +71,8 @@ class InstanceSessions:
         Raises NotFound, InvalidInput, Forbidden, ContainerFailed.
         """
         desired = self._assignments.find(key)
-        names, chosen = _names(desired), container or _only_container(desired)
+        names = _names(desired)
+        chosen = container or _only_container(desired)
         if chosen not in names and chosen not in self._ephemeral.of(key):
             raise InvalidInput(
                 f"the Instance has several containers: {', '.join(sorted(names))}", hint="name one with --container"

@@ -97,7 +97,10 @@ def instance_status(
     ``pulling`` has the images that are being fetched. ``refused`` is the message about refused connections, which a running
     Instance shows if it has no other.
     """
-    histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
+    histories = seen.histories
+    healths = seen.healths
+    began_s = seen.began_s
+    now_s = seen.now_s
     by_id = {container.id: container for container in actual}
     all_facts = [
         _ContainerFacts(
@@ -119,7 +122,10 @@ def instance_status(
         _late(all_facts) if late else _summary(current, any(facts.history.started for facts in all_facts), pulling, now_s)
     )
     if running_sidecars and not late:
-        phase, reason, message, cause = "Running", "", f"{running_sidecars[-1].name} is being stopped: the others have ended", ""
+        phase = "Running"
+        reason = ""
+        message = f"{running_sidecars[-1].name} is being stopped: the others have ended"
+        cause = ""
     codes = [facts.container.exit_code for facts in current if facts.container is not None]
     status = InstanceStatus(
         phase=phase,
@@ -321,7 +327,9 @@ def _running(all_facts: list[_ContainerFacts]) -> _Summary:
 
 def _waiting(facts: _ContainerFacts, pulling: Collection[str], now_s: float) -> tuple[str, str, str]:
     """Returns the reason, the message and the cause for which a container that should run does not."""
-    container, history, image = facts.container, facts.history, facts.planned.spec.image
+    container = facts.container
+    history = facts.history
+    image = facts.planned.spec.image
     if facts.trouble is not None:
         return facts.trouble.reason, facts.trouble.message, facts.trouble.said
     if image in pulling:

@@ -38,9 +38,11 @@ class Troubles:
         The runtime's own message goes to the log and to the owner. The status gets a message that Veil writes.
         """
         if isinstance(error, VeilError):
-            reason, detail = error.reason, error.message
+            reason = error.reason
+            detail = error.message
         else:
-            reason, detail = type(error).__name__, error.strerror or str(error)
+            reason = type(error).__name__
+            detail = error.strerror or str(error)
         log.warning("%s: container %s: %s: %s", key.text, container, reason, detail)
         lacks_image = isinstance(error, ImageUnavailable)
         message = (
@@ -49,14 +51,17 @@ class Troubles:
         before = self._by_key.get(key, {}).get(container)
         status_reason = IMAGE_PULL if lacks_image else CONTAINER_ERROR
         if disk_full or _disk_is_full(error):
-            status_reason, message, detail = DISK_PRESSURE, f"container {container} waits: the node's disk is full", ""
+            status_reason = DISK_PRESSURE
+            message = f"container {container} waits: the node's disk is full"
+            detail = ""
         self.set(
             key, container, after_failure(before, reason=status_reason, message=message, now_s=self._clock.now_s(), said=detail)
         )
 
     def refused(self, key: ReplicaKey, container: str, reason: str, error: VeilError) -> None:
         """Notes that the node lacks something that the container asks for, and may have it soon."""
-        before, now_s = self._by_key.get(key, {}).get(container), self._clock.now_s()
+        before = self._by_key.get(key, {}).get(container)
+        now_s = self._clock.now_s()
         trouble = after_failure(
             before, reason=reason, message=error.message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S
         )

@@ -99,7 +99,8 @@ class DatasetAdmission:
 
     def waiting(self, workload: ObjectId, program: DatasetProgram, why: str, *, is_of_image: bool = False) -> WaitingProgram:
         """Returns a refusal with the present time, as the operator sees it."""
-        owners, workload_name = tuple(sorted(self.cluster.owners(workload))), self.cluster.called(workload)
+        owners = tuple(sorted(self.cluster.owners(workload)))
+        workload_name = self.cluster.called(workload)
         return WaitingProgram(
             program=program, workload=workload_name, owners=owners, why=why, at_s=self._clock.now_s(), is_of_image=is_of_image
         )

@@ -55,7 +55,8 @@ class WaitingProgram(msgspec.Struct, frozen=True, kw_only=True):
 
 def command_words(changes: Changes) -> str:
     """Returns the command as you would type it in a shell; empty for the image's own."""
-    command, args = changes.get(Permission.COMMAND, {}).get("command", []), changes.get(Permission.ARGS, [])
+    command = changes.get(Permission.COMMAND, {}).get("command", [])
+    args = changes.get(Permission.ARGS, [])
     words = shlex.join([*command, *args])
     return f"(the image's own command) {words}" if args and not command else words
 

@@ -57,7 +57,8 @@ def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], comman
     """
     volumes = {volume["name"]: volume for volume in template.get("volumes") or ()}
     mounts = [(mount, volumes[mount["name"]]) for mount in container.get("volumeMounts") or ()]
-    pod_context, container_context = template.get("securityContext") or {}, container.get("securityContext") or {}
+    pod_context = template.get("securityContext") or {}
+    container_context = container.get("securityContext") or {}
     security = {**pod_context, **{name: container_context[name] for name in _USER if name in container_context}}
     changes = {
         Permission.COMMAND: _set({"command": list(command), "workingDir": container.get("workingDir")}),

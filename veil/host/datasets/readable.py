@@ -44,7 +44,8 @@ def _scripts(value: Any) -> Iterator[str]:
 
 def _volume(mount: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yields a mount without the contents of its files, and then each file. No schema has checked the volume on this node."""
-    sources, files = dict(mount["from"]), []
+    sources = dict(mount["from"])
+    files = []
     for kind, source in mount["from"].items():
         if isinstance(source, Mapping):
             contents = {form: source[form] for form in _CONTENTS if isinstance(source.get(form), Mapping)}

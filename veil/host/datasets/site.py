@@ -123,14 +123,19 @@ class DatasetSite:
         if self._read is not None:
             await asyncio.sleep(SETTLE_S)
             result = await asyncio.to_thread(self._try_to_read)
-        before, (terms, problem) = (self.terms, self.problem), result
+        before = (self.terms, self.problem)
+        (terms, problem) = result
         try:
-            terms, self._read = await asyncio.to_thread(self._record, terms, self._clock.now_s()), result
+            terms = await asyncio.to_thread(self._record, terms, self._clock.now_s())
+            self._read = result
         except (OSError, msgspec.DecodeError) as error:
-            terms, problem, self._read = {}, f"the rules cannot be recorded in {self.files.folder}: {error}", None
+            terms = {}
+            problem = f"the rules cannot be recorded in {self.files.folder}: {error}"
+            self._read = None
         if problem and problem != self.problem:
             log.error("no dataset is available: %s", problem)
-        self.terms, self.problem = terms, problem
+        self.terms = terms
+        self.problem = problem
         return before != (terms, problem)
 
     def note_waiting(self, dataset: str, waiting: WaitingProgram) -> None:
@@ -154,7 +159,8 @@ class DatasetSite:
         before = msgspec.json.decode(path.read_bytes(), type=dict[str, _Recorded]) if path.exists() else {}
         after = {}
         for name in sorted({*before, *terms}):
-            last, entry = before.get(name, _Recorded()), terms.get(name)
+            last = before.get(name, _Recorded())
+            entry = terms.get(name)
             words = entry.dataset.words if entry else _REMOVED
             approvals = hashlib.sha256(msgspec.json.encode(entry.approvals if entry else ())).hexdigest()
             if words != last.words:

@@ -69,7 +69,8 @@ def _with_quota(quotas: Mapping[str, Figures], text: str, share: Figures, ids: M
     name, colon, amounts = text.partition(":")
     if not colon:
         raise InvalidInput(f"--quota: cannot read {text!r}", hint=f"write lab:cpu=2,memory=4Gi, lab:25% or lab:{NO_LIMIT}")
-    organisation, new_quotas = _id_of(name, ids), dict(quotas)
+    organisation = _id_of(name, ids)
+    new_quotas = dict(quotas)
     present_quota = new_quotas.pop(organisation, NO_QUOTA)
     if amounts != NO_LIMIT:
         new_quotas[organisation] = read_quota(amounts, share, present_quota)

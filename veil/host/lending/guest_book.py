@@ -34,7 +34,8 @@ class GuestBook:
         except (OSError, ValueError, msgspec.DecodeError) as error:
             if not isinstance(error, FileNotFoundError):
                 log.warning("the stays and notices of guests begin again: %s: %s", self._path, error)
-        self.stays, self.notices = dict(self._saved.stays), dict(self._saved.notices)
+        self.stays = dict(self._saved.stays)
+        self.notices = dict(self._saved.notices)
         self.is_drained = self._saved.is_drained
         """True from a forced drain until the node is uncordoned."""
 
@@ -48,7 +49,8 @@ class GuestBook:
             return
         try:
             replace_file(self._path, msgspec.json.encode(content))
-            self._saved, self._has_warned = content, False
+            self._saved = content
+            self._has_warned = False
         except OSError as error:
             if not self._has_warned:
                 log.warning("the stays and notices of guests are saved later: %s", error)

@@ -93,7 +93,8 @@ def read_hours(text: str) -> tuple[WeeklySpan, ...]:
 
 def _days(text: str) -> tuple[int, ...]:
     """Reads weekdays such as ``mon-fri,sun`` as numbers. Raises ValueError."""
-    names, days = [*_DAYS, *(day[:3] for day in _DAYS)], set[int]()
+    names = [*_DAYS, *(day[:3] for day in _DAYS)]
+    days = set[int]()
     for part in text.split(","):
         ends = [names.index(name.strip().capitalize()) for name in part.split("-", 1)]
         days.update((ends[0] + offset) % 7 for offset in range((ends[-1] - ends[0]) % 7 + 1))

@@ -142,7 +142,8 @@ def _overflow(room: Figures, places: Sequence[GuestPlace], before: Mapping[str, 
     The room of a stopping replica (``is_passing``) causes no notice, and ends none either. Otherwise each rollout of a neighbour
     would restart the deadline.
     """
-    passing_room, names = together(place.figures for place in places if place.is_passing), []
+    passing_room = together(place.figures for place in places if place.is_passing)
+    names = []
     for place in places:
         if place.is_passing:
             continue

@@ -110,7 +110,8 @@ def _parts(part: Fraction, whole: Figures, most: Figures) -> dict[str, int]:
 
 def _read(text: str, whole: Figures, most: Figures) -> tuple[Fraction | None, dict[str, int]]:
     """Returns the percentage that names no resource, and the named amounts by field."""
-    part, named_amounts = None, dict[str, int]()
+    part = None
+    named_amounts = dict[str, int]()
     for item in re.split(r"[,\s]+", text.strip()):
         name, is_named, value = item.partition("=")
         if not is_named and item.endswith("%") and part is None:
@@ -137,7 +138,9 @@ def _read_percentage(text: str) -> Fraction:
 def check_room(share: Figures, machine: LendableMachine, *, owner_holds: Figures = NOTHING, present: Figures = NOTHING) -> None:
     """Raises Conflict if the share grows beyond the machine, or into what the owner's work holds. It may always shrink."""
     for name, resource in _RESOURCES.items():
-        wanted, most, held = resource.of(share), resource.of(machine.most), resource.of(owner_holds)
+        wanted = resource.of(share)
+        most = resource.of(machine.most)
+        held = resource.of(owner_holds)
         if wanted <= (possible := max(most - held, resource.of(present))):
             continue
         size, limit = (resource.show(resource.rounded(amount)) for amount in (resource.of(machine.size), possible))

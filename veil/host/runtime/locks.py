@@ -14,7 +14,8 @@ class Locks:
     def __getitem__(self, id: str) -> asyncio.Lock:
         lock = self._locks.get(id)
         if lock is None:
-            lock = self._locks[id] = asyncio.Lock()
+            lock = asyncio.Lock()
+            self._locks[id] = lock
         return lock
 
 

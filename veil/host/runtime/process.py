@@ -313,7 +313,8 @@ def _view(home: Path) -> Container:
     The exit file is looked at after the processes: it appears before the shim goes, so a shim that is gone without one was
     killed.
     """
-    shim, main = read_record(home / "shim"), read_record(home / "main")
+    shim = read_record(home / "shim")
+    main = read_record(home / "main")
     alive = [process for process in (main, shim) if process is not None and process.alive()]
     code = _exit_code(home)
     state = _state(alive, code, shim)
@@ -387,7 +388,9 @@ def _workdir(home: Path, spec: ContainerSpec) -> Path:
 
 def _usage(pid: int) -> Stats:
     """Returns what the main process and all its descendants use."""
-    cpu_seconds, memory_bytes, pids = 0.0, 0, 0
+    cpu_seconds = 0.0
+    memory_bytes = 0
+    pids = 0
     try:
         main = psutil.Process(pid)
         family = [main, *main.children(recursive=True)]

@@ -35,7 +35,8 @@ def unreachable_error(socket: Path, whose: str, setting: str, why: str = "") -> 
     except FileNotFoundError:
         return RuntimeUnavailable(f"{name} does not answer: no such socket", hint=f"start it, or set {setting} to its socket")
     except OSError as error:
-        status, why = None, error.strerror or ""
+        status = None
+        why = error.strerror or ""
     if status is not None and os.access(socket, os.R_OK | os.W_OK):
         detail = f" ({why})" if why else ""
         return RuntimeUnavailable(f"{name} does not answer{detail}", hint="check that its process runs, and read its log")

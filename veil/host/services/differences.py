@@ -18,11 +18,13 @@ def differences(before: Sequence[V], after: Sequence[V], key: Callable[[V], K]) 
     No table may have a key twice. If a table is not sorted by key, the result can include unchanged rows.
     """
     changes: dict[K, V | None] = {}
-    left = right = 0
+    left = 0
+    right = 0
     while (old := before[left : left + STEP_ROWS]) and (new := after[right : right + STEP_ROWS]):
         same = len(old) if old == new else next(compress(count(), map(ne, old, new)), min(len(old), len(new)))
         if same:
-            left, right = left + same, right + same
+            left = left + same
+            right = right + same
         elif key(old[0]) <= key(new[0]):
             changes.setdefault(key(old[0]), None)
             left += 1

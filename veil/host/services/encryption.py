@@ -26,7 +26,8 @@ _SIGNED = bytes.fromhex(
 )
 _SIGNATURE = bytes.fromhex(f"{_ED25519} 034100")
 _PRIVATE_KEY = bytes.fromhex(f"302e 020100 {_ED25519} 0422 0420")
-_KEY_BYTES, _SIGNATURE_BYTES = 32, 64
+_KEY_BYTES = 32
+_SIGNATURE_BYTES = 64
 
 
 def server_context(identity: Identity) -> ssl.SSLContext:
@@ -47,7 +48,8 @@ def client_context() -> ssl.SSLContext:
     """Returns the context for the end that connects, which then checks :func:`peer_of`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     return context
 
 

@@ -48,7 +48,8 @@ class GatewaySupervisor(CarrierSupervisor):
 
     def vouch(self) -> None:
         """Tells the gateway that the addresses of Instances are current. Blocks. Raises OSError."""
-        path, now_s = self._directory / VOUCHED, self._clock.now_s()
+        path = self._directory / VOUCHED
+        now_s = self._clock.now_s()
         path.touch()
         os.utime(path, (now_s, now_s))
 

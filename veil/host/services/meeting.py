@@ -24,7 +24,8 @@ from veil.model.wire.signed import Signed, open_signed, sign
 
 log = logging.getLogger(__name__)
 
-WAITS, COMES = b"w", b"c"
+WAITS = b"w"
+COMES = b"c"
 """A connection for a meeting begins with one of these bytes. A TLS connection begins with 0x16."""
 
 TOKEN_S = 7200
@@ -90,7 +91,8 @@ class Meetings:
         try:
             async with asyncio.timeout(CONNECT_S):
                 how, token = await _read_greeting(connection)
-            pair = seeker, waiter = read_token(self._identity, self._cluster(), token, time.time())
+            pair = read_token(self._identity, self._cluster(), token, time.time())
+            seeker, waiter = pair
             on_identified(waiter if how == WAITS else seeker)
             if how == WAITS:
                 self._keep(pair, connection)
@@ -164,7 +166,8 @@ def _alive(waiting: deque[socket.socket]) -> deque[socket.socket]:
 
 
 async def _read_greeting(connection: socket.socket) -> tuple[bytes, bytes]:
-    how, size = await _read(connection, 1), int.from_bytes(await _read(connection, 2))
+    how = await _read(connection, 1)
+    size = int.from_bytes(await _read(connection, 2))
     if how not in (WAITS, COMES) or size > TOKEN_MAX_BYTES:
         raise ConnectionError("it speaks another protocol")
     return how, await _read(connection, size)
@@ -172,7 +175,8 @@ async def _read_greeting(connection: socket.socket) -> tuple[bytes, bytes]:
 
 async def _read(connection: socket.socket, size: int) -> bytes:
     """Reads exactly ``size`` bytes, and nothing of what follows."""
-    loop, data = asyncio.get_running_loop(), b""
+    loop = asyncio.get_running_loop()
+    data = b""
     while len(data) < size:
         more = await loop.sock_recv(connection, size - len(data))
         if not more:

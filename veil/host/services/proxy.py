@@ -16,7 +16,8 @@ from veil.host.services.state import Certificate, Site
 RECORD = "proxy.pid"
 """This file beside the state file names the process (:mod:`veil.host.runtime.machine.detached`)."""
 
-ASKED_MAX, ENDS_S = 5, 1.0
+ASKED_MAX = 5
+ENDS_S = 1.0
 """How often haproxy is signalled, and how long it has each time. It misses a signal while it restarts."""
 
 LOOK_S = 0.05

@@ -145,7 +145,9 @@ class _End(asyncio.BufferedProtocol):
         self.other: _End
         self.done: asyncio.Future[None]
         self.is_lost = self.transport.is_closing()
-        self.has_ended = self.has_spoken = self.is_full = False
+        self.has_ended = False
+        self.has_spoken = False
+        self.is_full = False
         self._pace = pace
         self._before = self.transport.get_protocol()
         self._holds = 0
@@ -173,7 +175,8 @@ class _End(asyncio.BufferedProtocol):
 
     def is_over(self) -> None:
         """Notes that nothing more comes from this end, and tells the other end."""
-        self.has_spoken = self.has_ended = True
+        self.has_spoken = True
+        self.has_ended = True
         self.other.write_end()
         self.look()
 
@@ -339,8 +342,10 @@ class _Shared(_End):
 async def _run(near: _End, far: _End) -> RelayOutcome:
     """Passes bytes until both directions have ended, or one connection has."""
     ends = near, far
-    near.other, far.other = far, near
-    near.done = far.done = asyncio.get_running_loop().create_future()
+    near.other = far
+    far.other = near
+    near.done = asyncio.get_running_loop().create_future()
+    far.done = near.done
     outcome = RelayOutcome.BROKEN
     try:
         if not near.is_lost and not far.is_lost:

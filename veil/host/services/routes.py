@@ -11,7 +11,8 @@ import msgspec
 
 from veil.model.wire.network_policies import Protocol
 
-OPEN_PORT, CLOSED_PORT = 10240, 10241
+OPEN_PORT = 10240
+CLOSED_PORT = 10241
 """The gateway accepts connections at both ports.
 
 An Instance's NetworkPolicy allows only the first, so a pod can try both to see whether its policy is in force yet.

@@ -14,7 +14,9 @@ CONNECT_S = 2.0
 SILENT_S = 90.0
 """A machine that has vanished counts as gone after this time, also on a connection that is silent for hours."""
 
-YES, NO, NOBODY = b"+", b"-", b"x"
+YES = b"+"
+NO = b"-"
+NOBODY = b"x"
 """The replica's node answers with one of these: accepted; forbidden; no program listens there."""
 
 _KEEPALIVE_S = 15
@@ -127,4 +129,5 @@ def _share_tls_buffer(tls_stream: Stream) -> None:
     """
     protocol = getattr(tls_stream.writer.transport, "_ssl_protocol", None)
     if protocol is not None and hasattr(protocol, "_ssl_buffer_view"):
-        protocol._ssl_buffer, protocol._ssl_buffer_view = _ROOM.obj, _ROOM
+        protocol._ssl_buffer = _ROOM.obj
+        protocol._ssl_buffer_view = _ROOM

@@ -90,7 +90,8 @@ class CarrierSupervisor:
         self._addressed = self._state.services
         """The services that the book has. After a failed write they are ahead of the state."""
         self._lock = threading.Lock()
-        self._is_written = self._started = False
+        self._is_written = False
+        self._started = False
         self.problem = "it has not started yet"
         """Why no Instance is served."""
         self.is_narrowed: Callable[[str], bool] = lambda namespace: False
@@ -226,7 +227,8 @@ class CarrierSupervisor:
             return
         process = read_record(self._record)
         if process is not None and process.alive():
-            self.problem, self._started = "", False
+            self.problem = ""
+            self._started = False
             return
         if self._started:
             self.problem = f"it ended at once: {self._directory / LOG} says why"

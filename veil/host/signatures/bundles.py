@@ -51,7 +51,8 @@ def referring_bundle(content: bytes) -> SignatureBundle | None:
 def tagged_bundle(layer: Mapping[str, Any], payload: bytes, digest: str) -> SignatureBundle | None:
     """Returns the signature in a layer of a ``.sig`` manifest, if its payload says that it signs the image ``digest``."""
     try:
-        claim, annotations = json.loads(payload)["critical"], layer["annotations"]
+        claim = json.loads(payload)["critical"]
+        annotations = layer["annotations"]
         if (claim["type"], claim["image"]["docker-manifest-digest"]) != (_SIGNS_IMAGE_BY_TAG, digest):
             return None
         bundle = {

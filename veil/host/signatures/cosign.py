@@ -96,14 +96,18 @@ def _prepared(folder: Path, stored: StoredSignatures, signer: ImageSigner) -> li
     """Writes what cosign reads, and returns the commands of which one has to succeed."""
     (folder / "root.json").write_bytes(signer.trusted_root or _NO_AUTHORITIES)
     (folder / "signer.pub").write_text(signer.key)
-    options, commands = signer_options(signer), []
+    options = signer_options(signer)
+    commands = []
     attestation_options = [f"--digest={stored.digest.removeprefix('sha256:')}", "--digestAlg=sha256", f"--type={SIGNS_IMAGE}"]
     for number, bundle in enumerate(stored.bundles):
         (folder / f"bundle-{number}.json").write_bytes(bundle.content)
         (folder / f"payload-{number}").write_bytes(bundle.payload)
-        verb, arguments = (
-            ("verify-blob", [f"payload-{number}"]) if bundle.payload else ("verify-blob-attestation", attestation_options)
-        )
+        if bundle.payload:
+            verb = "verify-blob"
+            arguments = [f"payload-{number}"]
+        else:
+            verb = "verify-blob-attestation"
+            arguments = attestation_options
         commands.append([verb, *options, f"--bundle=bundle-{number}.json", *arguments])
     return commands
 

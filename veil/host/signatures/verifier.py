@@ -129,7 +129,8 @@ class SignatureVerifier:
 
     def _verdict_without_registry(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict | None:
         try:
-            reference, pinned = parse_reference(image.image), _pinned(image)
+            reference = parse_reference(image.image)
+            pinned = _pinned(image)
         except ImageUnavailable:
             return SignatureVerdict(None, "it has no digest here")
         if not has_registry(reference):
@@ -152,7 +153,8 @@ class SignatureVerifier:
         self._first_verdict_s = {asked: self._first_verdict_s.get(asked, now_s) for asked in self._verdicts}
 
     async def _ask_registry(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
-        reference, count = parse_reference(image.image), 0
+        reference = parse_reference(image.image)
+        count = 0
         login = await asyncio.to_thread(self._registries.login, image.login, reference, trusted=image.own)
         async with (
             self._registries.source(reference, login, trusted=image.own) as source,

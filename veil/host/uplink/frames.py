@@ -12,7 +12,8 @@ OPEN, DATA, END, RESET, CREDIT, PORTS, CATCH_ALL = range(7)
 """END closes one direction of a flow, and CREDIT allows more DATA. By PORTS the host lists where its Instance listens. By
 CATCH_ALL the stand-in asks for the Instance's traffic to every address."""
 
-TCP, UDP = 6, 17
+TCP = 6
+UDP = 17
 
 BODY_MAX_BYTES = 1 << 16
 PORTS_MAX = 256

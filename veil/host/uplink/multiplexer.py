@@ -34,12 +34,14 @@ FLOWS_MAX = 1024
 SENDERS_MAX = 128
 """How many flows of datagrams one end opens. A further one replaces the one that was silent longest."""
 
-SILENT_S, DNS_SILENT_S = 120.0, 10.0
+SILENT_S = 120.0
+DNS_SILENT_S = 10.0
 """A flow of datagrams ends after such a silence. A resolver uses a new flow for each question."""
 
 HELD_DATAGRAMS_MAX = 16
 
-WINDOW_FIRST_BYTES, WINDOW_MAX_BYTES = 1 << 14, 1 << 21
+WINDOW_FIRST_BYTES = 1 << 14
+WINDOW_MAX_BYTES = 1 << 21
 """The first and the largest window: how many bytes of one connection may be under way.
 
 The window grows while the program reads large pieces.
@@ -64,12 +66,19 @@ class _Flow:
     task: asyncio.Task[None]
 
     def __init__(self, number: int, target: FlowTarget, own: socket.socket | None = None) -> None:
-        self.number, self.target, self.socket = number, target, own
-        self.credit = self.granted = self.window = WINDOW_FIRST_BYTES
+        self.number = number
+        self.target = target
+        self.socket = own
+        self.credit = WINDOW_FIRST_BYTES
+        self.granted = WINDOW_FIRST_BYTES
+        self.window = WINDOW_FIRST_BYTES
         """How much this end may still send, how much the other end may, and the other end's whole window."""
         self.inbox = bytearray()
-        self.arrived, self.credited = asyncio.Event(), asyncio.Event()
-        self.has_ended = self.is_broken = self.is_complete = False
+        self.arrived = asyncio.Event()
+        self.credited = asyncio.Event()
+        self.has_ended = False
+        self.is_broken = False
+        self.is_complete = False
         self.held: list[bytes] = []
         self.deliver: Callable[[bytes], object] = self.hold
 
@@ -93,7 +102,9 @@ class Multiplexer:
         budget: FlowBudget | None = None,
         before_sending: Callable[[], None] = lambda: None,
     ) -> None:
-        self._dial, self._on_notice, self._before_sending = dial, on_notice, before_sending
+        self._dial = dial
+        self._on_notice = on_notice
+        self._before_sending = before_sending
         self._parity = int(is_host)
         self._numbers = itertools.count(self._parity, 2)
         self._budget = budget or FlowBudget()
@@ -102,7 +113,8 @@ class Multiplexer:
         """The flows that the other end knows."""
         self._senders: dict[tuple[tuple[str, int], FlowTarget], _Flow] = {}
         self._received = bytearray()
-        self._attached, self._turn = asyncio.Event(), asyncio.Lock()
+        self._attached = asyncio.Event()
+        self._turn = asyncio.Lock()
         self.writer: asyncio.StreamWriter | None = None
 
     # the stream
@@ -254,7 +266,8 @@ class Multiplexer:
     async def _answer(self, flow: _Flow) -> None:
         """Runs a flow that the other end has opened."""
         async with asyncio.timeout(HOLD_S):
-            sock = flow.socket = await self._dial(flow.target)
+            sock = await self._dial(flow.target)
+            flow.socket = sock
         if flow.target.protocol == TCP:
             await self._relay(flow, sock)
             return

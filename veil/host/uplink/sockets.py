@@ -34,7 +34,8 @@ async def connected(made: socket.socket, address: str, port: int) -> socket.sock
 
 async def readable(connection: socket.socket) -> None:
     """Returns when there is something to read."""
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     loop.add_reader(connection.fileno(), ready.set)
     try:
         await ready.wait()
@@ -44,7 +45,8 @@ async def readable(connection: socket.socket) -> None:
 
 async def writable(connection: socket.socket) -> None:
     """Returns when there is room to write."""
-    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ready = asyncio.Event()
     loop.add_writer(connection.fileno(), ready.set)
     try:
         await ready.wait()
@@ -90,7 +92,8 @@ class FlowListener:
             made.close()
             raise
         self._socket = made
-        self._on_connection, self._on_datagram = on_connection, on_datagram
+        self._on_connection = on_connection
+        self._on_datagram = on_datagram
         self._loop = asyncio.get_running_loop()
         self._watch()
 

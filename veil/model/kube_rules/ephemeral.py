@@ -1,7 +1,8 @@
 """Names the parts of an ephemeral container, which `kubectl debug` adds to a pod and no template has."""
 
 SUBRESOURCE = "ephemeralcontainers"
-FIELD, STATUSES = "ephemeralContainers", "ephemeralContainerStatuses"
+FIELD = "ephemeralContainers"
+STATUSES = "ephemeralContainerStatuses"
 
 TARGET = "targetContainerName"
 

@@ -27,7 +27,8 @@ class Expansion:
 
     def __init__(self, variables: Mapping[str, str], *, max_chars: int = REPLACED_MAX_CHARS) -> None:
         self._variables = variables
-        self._max_chars = self._left_chars = max_chars
+        self._max_chars = max_chars
+        self._left_chars = max_chars
 
     def as_host(self, text: str) -> str:
         return _REFERENCE.sub(self._for_host, text)

@@ -18,7 +18,8 @@ FIELD_DEPTH_MAX = 64
 Path = tuple[str, ...]
 """A path has the names of fields and, for the items of lists, the keys that :func:`item_key` gives."""
 
-ITEM = _KEYED, _VALUE = ("k:{", 'v:"')
+ITEM = ("k:{", 'v:"')
+_KEYED, _VALUE = ITEM
 """The name of an item begins with one of these."""
 
 _SET_BY_SERVER = ("name", "generateName", "namespace", "selfLink", "uid", "resourceVersion", "generation", "creationTimestamp")
@@ -129,7 +130,9 @@ def remove_field(obj: Any, path: Path, held: Container[Path] = ()) -> None:
     """Removes a field, and what that leaves empty. An item is empty with its key alone, unless it is ``held``."""
     for end in range(len(path), 0, -1):
         place = path[:end]
-        parent, value, is_named = value_at(obj, place[:-1]), value_at(obj, place), end == len(path)
+        parent = value_at(obj, place[:-1])
+        value = value_at(obj, place)
+        is_named = end == len(path)
         if place[-1].startswith(ITEM):
             if value is None or not (is_named or (place not in held and value.keys() <= _decoded(place[-1]).keys())):
                 return

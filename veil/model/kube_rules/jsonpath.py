@@ -63,7 +63,8 @@ def values(path: str, value: Any) -> list[Any]:
 
 def _parts(template: str) -> list[tuple[str, str]]:
     """Returns literal texts and what stands in braces."""
-    parts, at = [], 0
+    parts = []
+    at = 0
     for match in _PART.finditer(template):
         parts += [("text", template[at : match.start()])] * (match.start() > at) + [("path", match[1].strip())]
         at = match.end()

@@ -57,7 +57,8 @@ def merged(old: Any, patch: Any, place: Place = ()) -> Any:
 
 def _merged_items(old: list[Any], patch: list[Any], place: Place) -> list[Any]:
     if {"$patch": "replace"} in patch:
-        old, patch = [], [item for item in patch if item != {"$patch": "replace"}]
+        old = []
+        patch = [item for item in patch if item != {"$patch": "replace"}]
     unpatched = {identity(place, item) or index: item for index, item in enumerate(old)}
     patched = []
     for index, item in enumerate(patch):

@@ -27,14 +27,16 @@ from veil.model.kube_rules.field_paths import (
     value_at,
 )
 
-APPLY, UPDATE = "Apply", "Update"
+APPLY = "Apply"
+UPDATE = "Update"
 
 
 class FieldConflicts(Conflict):
     """Other managers own fields with other values. ``causes`` has one entry for each, as a Status lists them."""
 
     def __init__(self, causes: list[Obj]) -> None:
-        lines, last = [], ""
+        lines = []
+        last = ""
         for cause in causes:
             lines += [f"{cause['message']}:"] * (cause["message"] != last) + [f"- {cause['field']}"]
             last = cause["message"]
@@ -67,7 +69,8 @@ def apply(
     ``earlier`` replaces the result of :func:`applied_by`. An entry for which ``overrules`` is true causes no conflicts, and also
     loses its fields to an empty map or list. Raises FieldConflicts unless ``force``, which takes those fields over.
     """
-    own, mine = (manager, APPLY), fields_of(applied)
+    own = (manager, APPLY)
+    mine = fields_of(applied)
     theirs = [(entry, set(_paths(entry["fieldsV1"]))) for entry in _entries(live) if owner_of(entry) != own]
     causes = []
     for entry, paths in theirs:
@@ -116,7 +119,8 @@ def _is_change(path: Path, before: Any, after: Any) -> bool:
 
 def _clashes(live: Obj | None, mine: Mapping[Path, Any], paths: set[Path], *, empties_clash: bool) -> set[Path]:
     """Returns those of another manager's ``paths`` whose values ``mine`` would change."""
-    changed, replaced = set(), set()
+    changed = set()
+    replaced = set()
     for path, value in mine.items():
         before = value_at(live, path)
         if _is_change(path, before, value) or (empties_clash and before != value):
@@ -165,7 +169,8 @@ def _order(obj: Obj, live: Obj | None, mine: Iterable[Path]) -> None:
 def _interleaved(stored: Mapping[str, None], applied: Mapping[str, None]) -> list[str]:
     """Returns the merged order of a list's keys. Source: `visitListItems` in sigs.k8s.io/structured-merge-diff/typed/merge.go."""
     order: list[str] = []
-    waiting, in_both = deque(applied), deque(key for key in applied if key in stored)
+    waiting = deque(applied)
+    in_both = deque(key for key in applied if key in stored)
     for key in stored:
         if key not in applied:
             order.append(key)

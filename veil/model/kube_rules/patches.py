@@ -58,7 +58,8 @@ def json_patch(target: Obj, operations: Any) -> Obj:
         raise InvalidInput(
             "a JSON patch is a list of operations", hint=f"at most JSON_PATCH_MAX_OPERATIONS={JSON_PATCH_MAX_OPERATIONS}"
         )
-    holder, copied_chars = {"": copy.deepcopy(target)}, 0
+    holder = {"": copy.deepcopy(target)}
+    copied_chars = 0
     for operation in operations:
         try:
             copied_chars += _operate(holder, operation)
@@ -123,7 +124,8 @@ def _find(holder: Obj, path: str, *, is_new: bool = False) -> tuple[Any, Any]:
     parent: Any = holder
     key: Any = ""
     for number, step in enumerate(steps, start=1):
-        parent, key = _read(parent, key), step
+        parent = _read(parent, key)
+        key = step
         if isinstance(parent, list):
             places = len(parent) + (is_new and number == len(steps))
             key = len(parent) if step == "-" else int(step) if _INDEX.fullmatch(step) else places

@@ -28,7 +28,8 @@ def parse_cpu(value: str | float) -> int:
 
 def parse_bytes(value: str | float) -> int:
     """Returns the quantity in bytes. Raises InvalidInput."""
-    text, amount = str(value), _parse(value)
+    text = str(value)
+    amount = _parse(value)
     unit = next((size for size in (2**20, 2**10) if amount >= 10 * size), 1)
     rounded = format_bytes(ceil(amount / unit) * unit)
     hint = f", did you mean {text[:-1]}Mi?" if text.endswith("m") else f": write {rounded}"

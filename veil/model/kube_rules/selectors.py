@@ -32,7 +32,8 @@ _UNSET = {"spec.hostNetwork": "false", "spec.unschedulable": "false", "status.su
 
 def selects(label_selector: Obj, labels: Mapping[str, str]) -> bool:
     """True if ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
-    wanted, expressions = label_selector.get("matchLabels") or {}, label_selector.get("matchExpressions") or ()
+    wanted = label_selector.get("matchLabels") or {}
+    expressions = label_selector.get("matchExpressions") or ()
     return wanted.items() <= labels.items() and all(expression_holds(expression, labels) for expression in expressions)
 
 
@@ -98,7 +99,9 @@ def _check_length(text: str) -> None:
 
 def _terms(text: str) -> list[str]:
     """Splits at commas outside parentheses."""
-    terms, depth, start = [], 0, 0
+    terms = []
+    depth = 0
+    start = 0
     for index, char in enumerate(text):
         depth += (char == "(") - (char == ")")
         if char == "," and depth == 0:
@@ -109,17 +112,23 @@ def _terms(text: str) -> list[str]:
 
 def _label_term(term: str) -> Callable[[Mapping[str, str]], bool]:
     if match := _SET.match(term):
-        key, wanted = match["key"], match["op"] == "in"
+        key = match["key"]
+        wanted = match["op"] == "in"
         values = {value.strip() for value in match["values"].split(",")}
         return lambda labels: (labels.get(key) in values) == wanted
     if match := _EQUAL.match(term):
-        key, value, equal = match["key"], match["value"], match["op"] != "!="
+        key = match["key"]
+        value = match["value"]
+        equal = match["op"] != "!="
         return lambda labels: (labels.get(key) == value) == equal
     if match := _COMPARED.match(term):
-        key, bound, sign = match["key"], int(match["value"]), 1 if match["op"] == ">" else -1
+        key = match["key"]
+        bound = int(match["value"])
+        sign = 1 if match["op"] == ">" else -1
         return lambda labels: bool(_NUMBER.fullmatch(labels.get(key, ""))) and (int(labels[key]) - bound) * sign > 0
     if match := _EXISTS.match(term):
-        key, must_exist = match["key"], not match["not"]
+        key = match["key"]
+        must_exist = not match["not"]
         return lambda labels: (key in labels) == must_exist
     raise _no_label_term(term)
 
@@ -137,7 +146,9 @@ def _field_parts(term: str) -> re.Match[str]:
 
 def _field_term(term: str) -> Match:
     match = _field_parts(term)
-    path, value, equal = match["key"].split("."), _ESCAPED.sub(r"\1", match["value"]), match["op"] != "!="
+    path = match["key"].split(".")
+    value = _ESCAPED.sub(r"\1", match["value"])
+    equal = match["op"] != "!="
     is_unset = value in ("", _UNSET.get(match["key"]))
     return lambda obj: (is_unset if (present := dig(obj, path)) is None else _text(present) == value) == equal
 

@@ -13,7 +13,10 @@ from veil.base.types import Obj
 from veil.errors import InvalidInput
 from veil.model.kube_rules.merge_keys import MERGE_KEYS, SETS, merge_key
 
-_DIRECTIVE, _ORDER, _DELETED, _RETAINED = "$patch", "$setElementOrder/", "$deleteFromPrimitiveList/", "$retainKeys"
+_DIRECTIVE = "$patch"
+_ORDER = "$setElementOrder/"
+_DELETED = "$deleteFromPrimitiveList/"
+_RETAINED = "$retainKeys"
 
 
 def strategic(target: Obj, patch: Any) -> Obj:
@@ -59,7 +62,8 @@ def _list(field: str, target: Any, change: list[Any], order: Any) -> list[Any]:
     before = target if isinstance(target, list) else []
     if field in SETS:
         merged = list({_key(field, item): item for item in (*before, *change)}.values())
-        kept, patch_items = before, change
+        kept = before
+        patch_items = change
     elif field in MERGE_KEYS and all(isinstance(item, dict) for item in (*before, *change)):
         patch_items = [item for item in change if item.get(_DIRECTIVE) not in ("delete", "replace")]
         if target is None or any(item.get(_DIRECTIVE) == "replace" for item in change):
@@ -78,7 +82,8 @@ def _list(field: str, target: Any, change: list[Any], order: Any) -> list[Any]:
 
 def _merged_items(field: str, stored: list[Obj], changes: list[Obj]) -> list[Obj]:
     """Returns the stored items with their changes, and then the new ones."""
-    items, places = list(stored), _places(field, stored)
+    items = list(stored)
+    places = _places(field, stored)
     for change in changes:
         place = places.setdefault(_key(field, change), len(items))
         if place == len(items):
@@ -110,7 +115,8 @@ def _in_order(field: str, items: list[Any], order: list[Any], stored: list[Any])
     Nothing was stored before a new item, so it comes as early as it can.
     Source: `normalizeElementOrder` in k8s.io/apimachinery/pkg/util/strategicpatch.
     """
-    wanted, places = _places(field, order), _places(field, stored)
+    wanted = _places(field, order)
+    places = _places(field, stored)
 
     def stored_at(item: Any) -> int:
         return places.get(_key(field, item), -1)

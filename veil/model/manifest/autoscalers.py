@@ -75,7 +75,8 @@ def broken(autoscaler: Obj) -> Iterator[tuple[Path, str]]:
     if spec["maxReplicas"] < spec.get("minReplicas", 1):
         yield ("spec", "maxReplicas"), "is below minReplicas: raise it, or lower minReplicas"
     for index, metric in enumerate(spec.get("metrics", ())):
-        here, field = ("spec", "metrics", index), FIELDS[metric["type"]]
+        here = ("spec", "metrics", index)
+        field = FIELDS[metric["type"]]
         if metric.keys() != {"type", field}:
             yield here, f"the type {metric['type']} needs the field {field}, and no other"
         elif metric["type"] in MEASURED:
@@ -105,7 +106,8 @@ def remarks(autoscaler: Obj) -> Iterator[tuple[Path, str]]:
     spec = autoscaler["spec"]
     tolerance = tolerance_milli(spec.get("behavior", {}).get("scaleUp", {}))
     for index, metric in enumerate(spec.get("metrics", ())):
-        here, field = ("spec", "metrics", index), FIELDS[metric["type"]]
+        here = ("spec", "metrics", index)
+        field = FIELDS[metric["type"]]
         if metric["type"] not in MEASURED:
             yield here, "is not measured, so the workload never shrinks: remove it, and use a Resource metric for cpu or memory"
         elif metric[field]["target"].get("averageUtilization", 0) * (1000 + tolerance) >= 100 * 1000:

@@ -38,7 +38,8 @@ def earlier(nodes: Iterable[Obj]) -> list[str]:
 
 def warning(spec: Obj, nodes: Iterable[Obj]) -> str:
     """Returns a warning for a Workload that some of ``nodes`` would misread; empty otherwise."""
-    mistakes, names = list(misread(spec)), earlier(nodes)
+    mistakes = list(misread(spec))
+    names = earlier(nodes)
     if not mistakes or not names:
         return ""
     name_list = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

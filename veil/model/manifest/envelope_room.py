@@ -40,7 +40,8 @@ def require_room(obj: Obj, *, extensible: bool) -> None:
 
 def rules_gained(obj: Obj, live: Obj | None) -> list[str]:
     """Returns the names of the rules (:mod:`.manifest.placement`) that ``obj``, or its runs, have and ``live`` has not."""
-    after, before = _workload_in(obj), _workload_in(live) if live and live.get("spec") else None
+    after = _workload_in(obj)
+    before = _workload_in(live) if live and live.get("spec") else None
     live_rules = rules_in(before["spec"]) if before else []
     return [name for name in rules_in(after["spec"]) if name not in live_rules] if after else []
 
@@ -92,8 +93,10 @@ def require_released_room(obj: Obj) -> None:
 
 
 def _widest(obj: Obj) -> Envelope:
-    metadata, spec = metadata_of(obj), obj.get("spec", {})
-    placement, steering = spec.get("placement", {}), Steering()
+    metadata = metadata_of(obj)
+    spec = obj.get("spec", {})
+    placement = spec.get("placement", {})
+    steering = Steering()
     if obj["kind"] == "Workload":
         record = WIDEST_RECORD if "parallelism" in spec else None
         steering = steering_of(spec, record, (_WIDEST_PLACE,) * spec.get("replicas", 1))

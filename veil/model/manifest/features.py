@@ -17,7 +17,8 @@ from veil.model.wire.needs import Feature
 EXIT_RULES_MAX = 19
 """Kubernetes accepts 20 rules in a Job, and one of them is about drains."""
 
-SEARCHES_MAX, SEARCHES_MAX_CHARS = 24, 1024
+SEARCHES_MAX = 24
+SEARCHES_MAX_CHARS = 1024
 """Kubernetes accepts for a pod 32 search domains with 2048 characters together. The rest is for those of its node."""
 
 RESERVED_NAME = "veil-gate"

@@ -101,7 +101,8 @@ def masked(obj: Obj) -> Obj:
 
 def masked_beside(before: Obj | None, after: Obj | None) -> tuple[Obj | None, Obj | None]:
     """Returns both objects as users may see them: the mask of a credential that differs says "before" or "after"."""
-    old, new = _credentials_of(before or {}), _credentials_of(after or {})
+    old = _credentials_of(before or {})
+    new = _credentials_of(after or {})
     return _marked(before, old, new, "before"), _marked(after, new, old, "after")
 
 
@@ -117,7 +118,8 @@ def unmasked(obj: Obj, live: Obj | None) -> Obj:
 
     Raises InvalidInput if ``live`` lacks a masked credential.
     """
-    credentials, stored = _credentials_of(obj), _credentials_of(live or {})
+    credentials = _credentials_of(obj)
+    stored = _credentials_of(live or {})
     hidden = [name for name, value in credentials.items() if value == MASK]
     if missing := [name for name in hidden if name not in stored]:
         raise InvalidInput(

@@ -116,7 +116,8 @@ def _is_also_set_properly(obj: Obj, name: str, value: object) -> bool:
         return value == as_annotation(bool(_part(_workload(obj), "spec").get("everyNode")))
     if name not in ANNOTATED:
         return any(_part(claim, "metadata", "annotations").get(name) == value for claim in _claim_templates(obj))
-    spec, (*above, field) = _part(_workload(obj), "spec"), ANNOTATED[name][0]
+    spec = _part(_workload(obj), "spec")
+    (*above, field) = ANNOTATED[name][0]
     if field == "network" and _part(spec, "template").get("hostNetwork"):
         return value != "none"
     actual = class_of(_part(spec, "template")) if field == "runtimeClass" else _part(spec, *above).get(field)

@@ -118,7 +118,10 @@ class _Builder:
         for event in self._events:
             if not isinstance(event, DocumentStartEvent):
                 continue
-            self._lines, self._typed, self._anchors, self._is_unsettled = {}, {}, {}, False
+            self._lines = {}
+            self._typed = {}
+            self._anchors = {}
+            self._is_unsettled = False
             value = self._value(next(self._events), ())
             if value is None:
                 continue

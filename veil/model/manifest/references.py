@@ -111,7 +111,8 @@ def missing_references(template: Obj, objects: Objects) -> list[ObjectReference]
 
 def replaced_claims(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
     """Returns the claims that were deleted and created again since ``objects`` were gathered."""
-    then, now = objects.get(CLAIM, {}), gather_contents(template, find).get(CLAIM, {})
+    then = objects.get(CLAIM, {})
+    now = gather_contents(template, find).get(CLAIM, {})
     return [ObjectReference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
 
 
@@ -129,7 +130,8 @@ def values_of(kind: str, spec: Obj) -> Obj:
     """Returns the ``texts`` and ``binary`` of a ConfigMap's or Secret's spec."""
     if kind == "ConfigMap":
         return {"texts": dict(spec.get("data") or {}), "binary": dict(spec.get("binaryData") or {})}
-    texts, binary = {}, {}
+    texts = {}
+    binary = {}
     for name, value in (spec.get("data") or {}).items():
         try:
             texts[name] = base64.b64decode(value).decode()

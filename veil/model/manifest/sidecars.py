@@ -24,9 +24,11 @@ def lasting(template: Mapping[str, Any]) -> list[Any]:
 
 def differing_resources(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container gets another amount than its limit, or no fixed amount."""
-    limits, names = (init.get("resources") or {}).get("limits") or {}, []
+    limits = (init.get("resources") or {}).get("limits") or {}
+    names = []
     for name, value in _requested_resources(init).items():
-        parse, others = _PARSERS.get(name), [_requested_resources(container).get(name) for container in lasting(template)]
+        parse = _PARSERS.get(name)
+        others = [_requested_resources(container).get(name) for container in lasting(template)]
         is_same = value in others if parse is None else None not in others and parse(value) == sum(map(parse, others))
         if not is_same and (name in limits or parse is None or None in others):
             names.append(name)

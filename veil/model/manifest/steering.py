@@ -33,7 +33,10 @@ PLACES = "data"
 RESTORING = "restoring"
 """This field of their status lists the replicas whose data is being restored."""
 
-BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED = "byClaims", "origin", "endsWith", "discarded"
+BY_CLAIMS = "byClaims"
+ORIGIN = "origin"
+ENDS_WITH = "endsWith"
+DISCARDED = "discarded"
 """These fields of their status stand for the fields of Steering that have the same names."""
 
 OF_CLAIMS = (PLACES, RESTORING, ORIGIN, ENDS_WITH, DISCARDED)

@@ -19,7 +19,8 @@ def settled(value: Any) -> Any:
     """
     if not isinstance(value, dict):
         return _settled(value, {})
-    kind, items = value.get("kind"), value.get("items")
+    kind = value.get("kind")
+    items = value.get("items")
     if isinstance(kind, str) and kind.endswith("List") and isinstance(items, list):
         type_fields = {"apiVersion": value.get("apiVersion"), "kind": kind.removesuffix("List")}
         settled_items = [_settled(item, _fields({**type_fields, **item} if isinstance(item, dict) else {})) for item in items]
@@ -28,7 +29,8 @@ def settled(value: Any) -> Any:
 
 
 def _fields(obj: Obj) -> Schema:
-    kind, version = obj.get("kind"), obj.get("apiVersion")
+    kind = obj.get("kind")
+    version = obj.get("apiVersion")
     if form := form_of(version, kind):
         return form.schema()
     return schema(str(kind)) if kind in FILE_KINDS or (version == API_VERSION and kind in KINDS) else {}
@@ -37,7 +39,8 @@ def _fields(obj: Obj) -> Schema:
 def _settled(value: Any, part: Schema | bool) -> Any:
     part = part if isinstance(part, dict) else {}
     if isinstance(value, dict):
-        properties, additional = part.get("properties", {}), part.get("additionalProperties", {})
+        properties = part.get("properties", {})
+        additional = part.get("additionalProperties", {})
         return {name: _settled(item, properties.get(name, additional)) for name, item in value.items()}
     if isinstance(value, list):
         return [_settled(item, part.get("items", {})) for item in value]

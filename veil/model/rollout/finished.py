@@ -27,7 +27,8 @@ def outcome_of(workload: Obj) -> WorkOutcome | None:
         return ended(workload)
     if not desired.replicas or not is_job(workload["spec"]):
         return None
-    conditions, generation = conditions_of(workload), workload["metadata"]["generation"]
+    conditions = conditions_of(workload)
+    generation = workload["metadata"]["generation"]
     true_conditions = {
         condition["type"]: condition
         for condition in conditions

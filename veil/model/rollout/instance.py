@@ -18,7 +18,8 @@ from veil.model.rollout.strategy import Strategy, StrategyType, strategy_of
 PORT_TAKEN = "PortTaken"
 """An Instance has this reason when another one on its node publishes its port."""
 
-LISTENING, SCALED_DOWN = "Listening", "ScaledDown"
+LISTENING = "Listening"
+SCALED_DOWN = "ScaledDown"
 """These two reasons repeat those of :mod:`veil.secrecy.placement.reasons`."""
 
 API_VERSION = "veil.dev/v1alpha1"
@@ -61,7 +62,8 @@ def desired_of(workload: Obj) -> Desired:
 
     Its generation is that of the template, as the API annotates it. Without that annotation it is the object's own, or else 1.
     """
-    metadata, spec = metadata_of(workload), workload.get("spec", {})
+    metadata = metadata_of(workload)
+    spec = workload.get("spec", {})
     generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata.get("generation", 1)
     stops = bool(metadata.get("deletionTimestamp")) and RUNS_ON not in (metadata.get("annotations") or {})
     replicas = 0 if stops else int(spec.get("replicas", 1))
@@ -118,7 +120,9 @@ def _successor_must_wait(workload: Obj) -> bool:
 
 def observed_of(instance: Obj) -> Observed:
     """Returns an Instance as the plan sees it; one that is being deleted is Terminating whatever its last report said."""
-    metadata, spec, status = metadata_of(instance), instance["spec"], instance.get("status") or {}
+    metadata = metadata_of(instance)
+    spec = instance["spec"]
+    status = instance.get("status") or {}
     return Observed(
         name=metadata["name"],
         generation=int(spec["generation"]),

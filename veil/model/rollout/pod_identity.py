@@ -58,7 +58,8 @@ def changes_after_report(annotations: Mapping[str, str], peer: str, status: Inst
     """
     if status.phase != "Running" or not status.started_s or not peer or ONCE in annotations:
         return {}
-    runs_since, recorded = f"{peer}.{status.started_s}", annotations.get(RUNS_SINCE, "")
+    runs_since = f"{peer}.{status.started_s}"
+    recorded = annotations.get(RUNS_SINCE, "")
     recorded_peer, _, recorded_start = recorded.rstrip(_COUNTED).partition(".")
     is_same = recorded_peer == peer and (status.restarts > 0 or recorded_start == str(status.started_s))
     if recorded and is_same:

@@ -49,7 +49,8 @@ def next_run_name(cronjob: str, spec: Obj, due_s: int) -> str:
 
 def run_of(workload: Obj) -> Run:
     """Returns a Workload with a CronJob's label as the plan sees it."""
-    metadata, workload_status = metadata_of(workload), workload.get("status") or {}
+    metadata = metadata_of(workload)
+    workload_status = workload.get("status") or {}
     true_types = {condition["type"] for condition in workload_status.get("conditions") or () if condition["status"] == "True"}
     minutes = metadata["name"].rpartition("-")[2]
     due_s = int(minutes) * MINUTE_S if minutes.isascii() and minutes.isdigit() else 0
@@ -72,7 +73,8 @@ def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> S
     due_s = None if spec.get("suspend") else CronSchedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
     if due_s is None or now_s - due_s > spec.get("startingDeadlineSeconds", float("inf")):
         return Step(remove=tuple(expired))
-    active, policy = [run for run in runs if not run.has_ended], spec.get("concurrencyPolicy", "Allow")
+    active = [run for run in runs if not run.has_ended]
+    policy = spec.get("concurrencyPolicy", "Allow")
     if active and policy == "Forbid":
         return Step(remove=tuple(expired))
     return Step(remove=(*expired, *(active if policy == "Replace" else ())), begin_s=due_s)

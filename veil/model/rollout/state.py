@@ -4,8 +4,10 @@ from dataclasses import dataclass, field
 
 from veil.model.rollout.strategy import Strategy
 
-RUNNING, TERMINATING = "Running", "Terminating"
-SUCCEEDED, FAILED = "Succeeded", "Failed"
+RUNNING = "Running"
+TERMINATING = "Terminating"
+SUCCEEDED = "Succeeded"
+FAILED = "Failed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

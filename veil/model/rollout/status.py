@@ -57,21 +57,18 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     The generation that it observes is the Workload's own; which Instances are up to date depends on the template's.
     The same input with another ``now`` gives the same status as before, so that it may be recomputed at any time.
     """
-    desired, generation = desired_of(workload), int(workload["metadata"]["generation"])
+    desired = desired_of(workload)
+    generation = int(workload["metadata"]["generation"])
     observed = [(instance, observed_of(instance)) for instance in instances]
     remaining = [(instance, state) for instance, state in observed if state.phase != TERMINATING]
     present_numbers = [state.replica for _, state in remaining if state.generation == desired.generation]
     numbers = range(desired.replicas) if desired.goes_by_number else counted(desired.replicas, present_numbers)
     current = [instance for instance, state in remaining if state.generation == desired.generation and state.replica in numbers]
     old = [instance for instance, state in observed if state.generation != desired.generation]
-    updated, kept_old = (
-        len(current),
-        [instance for instance in old if desired.ordered and not is_outdated(desired, observed_of(instance))],
-    )
-    current, old = (
-        current + [instance for instance in kept_old if not _ending(instance)],
-        [instance for instance in old if instance not in kept_old],
-    )
+    updated = len(current)
+    kept_old = [instance for instance in old if desired.ordered and not is_outdated(desired, observed_of(instance))]
+    current = current + [instance for instance in kept_old if not _ending(instance)]
+    old = [instance for instance in old if instance not in kept_old]
     has_min_ready = bool((workload.get("spec") or {}).get("minReadySeconds"))
     now_s = datetime.fromisoformat(now).timestamp() if has_min_ready else 0.0
     available = {
@@ -132,8 +129,10 @@ def departed_status(workload: Obj, now: str) -> dict[str, Any]:
 
 
 def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, Any]:
-    before, generation = workload.get("status") or {}, int(workload["metadata"]["generation"])
-    verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
+    before = workload.get("status") or {}
+    generation = int(workload["metadata"]["generation"])
+    verdicts = dict.fromkeys(CONDITIONS, verdict)
+    desired = desired_of(workload)
     if desired.is_over:
         work = tally(workload, [])
         verdicts |= _ended_conditions(work) | _work_verdicts(work)

@@ -37,7 +37,8 @@ class WorkTally(NamedTuple):
 
 def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
     """Returns the tally over all ``instances`` of ``workload``. A deletion completes no work."""
-    desired, record = desired_of({**workload, "metadata": {**workload["metadata"], "deletionTimestamp": None}}), ended(workload)
+    desired = desired_of({**workload, "metadata": {**workload["metadata"], "deletionTimestamp": None}})
+    record = ended(workload)
     reports = [(observed_of(instance), instance.get("status") or {}) for instance in instances]
     # a finished Job that was changed has the Instances of an earlier generation
     generation = max((state.generation for state, _ in reports), default=0) if desired.is_over else desired.generation
@@ -62,7 +63,8 @@ def result(workload: Obj, instances: list[Obj]) -> str:
 
     A Job ends with its first failed replica, and the record then stops the others.
     """
-    desired, work = desired_of(workload), tally(workload, instances)
+    desired = desired_of(workload)
+    work = tally(workload, instances)
     if not desired.ends or not desired.replicas:
         return ""
     if work.is_enough:

@@ -62,7 +62,8 @@ def held_claim(projection: Projection, namespace: str, name: str) -> DeletedClai
 
 
 def _read(row: DeletedRow, projection: Projection, name: str = "") -> DeletedClaim | None:
-    envelope, tip = envelope_of(row), projection.tip()
+    envelope = envelope_of(row)
+    tip = projection.tip()
     if envelope is None:
         return None
     is_held = tip is None or tip.timestamp_s < row.at_s + HELD_S

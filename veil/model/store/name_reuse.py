@@ -67,7 +67,8 @@ def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
         return
     namespace = namespace_of(created.object_id)
     name = sha256(b"veil/life.1" + created.generation.to_bytes(8, "big") + created.envelope)
-    last_life, leftovers = life_from(tables.read(LIVES, namespace)), tables.scan(DELETED, _IN_NAMESPACE, namespace)
+    last_life = life_from(tables.read(LIVES, namespace))
+    leftovers = tables.scan(DELETED, _IN_NAMESPACE, namespace)
     if _last_owners(leftovers) == {created.owner}:
         life = NamespaceLife(name, created.generation, last_life.line, last_life.name)
     else:

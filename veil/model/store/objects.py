@@ -129,7 +129,8 @@ class ObjectStore:
         self._batches = 0
         self._behind = False
         self._load()
-        self._rv = self._opened_rv = reserve_rv(RV_BLOCK)
+        self._rv = reserve_rv(RV_BLOCK)
+        self._opened_rv = self._rv
         self._reserved_end = self._rv + RV_BLOCK
 
     def _load(self) -> None:
@@ -160,7 +161,8 @@ class ObjectStore:
         if self._rv + 1 >= self._reserved_end:
             first = self._reserve_rv(RV_BLOCK)
             assert first > self._rv, "resourceVersions go back"
-            self._rv, self._reserved_end = first, first + RV_BLOCK
+            self._rv = first
+            self._reserved_end = first + RV_BLOCK
         else:
             self._rv += 1
         return self._rv

@@ -81,9 +81,11 @@ class PadFiles:
             with (self._directory / file.name).open("rb") as content:
                 size = int.from_bytes(content.read(_SIZE_BYTES), "big")
                 content.seek(_SIZE_BYTES + place * (DIGEST_BYTES + size))
-                digest, pad = content.read(DIGEST_BYTES), content.read(size)
+                digest = content.read(DIGEST_BYTES)
+                pad = content.read(size)
         except OSError:
-            digest = pad = b""
+            digest = b""
+            pad = b""
         if digest and sha256(pad) == digest:
             return pad
         if digest or not place:
@@ -92,7 +94,8 @@ class PadFiles:
 
     def digests(self, maker: PeerId, batch: Digest) -> list[Digest]:
         """Returns the digests of a batch's pads, in their order; none when the batch is not here, or damaged."""
-        file, pad_digests = self._files.get((maker, batch)), list[Digest]()
+        file = self._files.get((maker, batch))
+        pad_digests = list[Digest]()
         if file is None:
             return []
         try:

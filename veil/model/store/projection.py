@@ -267,7 +267,8 @@ class Projection:
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
         """Returns the object that is in effect: the chain's, or one that is ahead of it (:mod:`veil.model.store.ahead`)."""
-        key, ahead = (kind, object_id), self._ahead.shown
+        key = (kind, object_id)
+        ahead = self._ahead.shown
         return ahead[key] if key in ahead else self._objects.get(key)
 
     def begun_s(self, kind: int, id: bytes) -> int:
@@ -293,7 +294,8 @@ class Projection:
 
     def put_ahead(self, rows: Iterable[ObjectRow], gone: Iterable[Key] = ()) -> None:
         """Adds objects of which the chain has older generations or none (:mod:`.store.ahead`), and calls the subscribers."""
-        rows, gone = list(rows), list(gone)
+        rows = list(rows)
+        gone = list(gone)
         self._ahead.put(rows, gone)
         self.revision += 1
         self._look_ahead([*gone, *((row.kind, row.object_id) for row in rows)])
@@ -412,7 +414,8 @@ class Projection:
         """Returns the former holders of each role that has lost all of them."""
 
         def read() -> dict[bytes, list[Address]]:
-            held, vacant = self.roles(), defaultdict(list)
+            held = self.roles()
+            vacant = defaultdict(list)
             for role, account, _ in self._tables.scan(ROLES):
                 if role not in held:
                     vacant[role].append(account)

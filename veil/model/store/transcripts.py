@@ -151,7 +151,8 @@ class Transcripts:
 
     def prolong(self) -> None:
         """Makes all files last for half of the retention at least. A round cannot be audited before its leaves are appended."""
-        now_s, retention_s = self._clock.now_s(), self._retention_s()
+        now_s = self._clock.now_s()
+        retention_s = self._retention_s()
         ageing = takewhile(lambda name: 0 < retention_s / 2 < now_s - self._files[name].at_s, self._files)
         for name in list(ageing):
             self._files[name] = self._files.pop(name)._replace(at_s=now_s)
@@ -168,7 +169,9 @@ class Transcripts:
             self._remove(name)
         while self._total_bytes + size_bytes > self._max_bytes:
             self._remove(next(iter(self._files)))
-        path, draft, now_s = self._directory / name, self._directory / f"{name}.new", self._clock.now_s()
+        path = self._directory / name
+        draft = self._directory / f"{name}.new"
+        now_s = self._clock.now_s()
         try:
             with replacing(path, draft=draft) as file:
                 file.write(content)

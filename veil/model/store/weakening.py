@@ -24,7 +24,8 @@ def _more_decisions(old: ClusterPolicy, new: ClusterPolicy) -> bool:
     A return to the default counts too: that is no limit at all in an epoch with pads
     (:func:`veil.secrecy.placement.promises.candidate_limit`).
     """
-    before, after = old.decisions_per_candidate, new.decisions_per_candidate
+    before = old.decisions_per_candidate
+    after = new.decisions_per_candidate
     return after > before or after == DECISIONS_PER_CANDIDATE != before
 
 
@@ -74,7 +75,8 @@ def meanwhile(in_force: bytes, announced: bytes) -> bytes:
         return announced
     if limits_in(announced) is None:
         return in_force
-    old, new = _fields(in_force), _fields(announced)
+    old = _fields(in_force)
+    new = _fields(announced)
     fields = {name: value for name, value in new.items() if name not in weaker} | {
         name: old[name] for name in weaker if name in old
     }
@@ -84,7 +86,8 @@ def meanwhile(in_force: bytes, announced: bytes) -> bytes:
 
 
 def _weaker(before: bytes, after: bytes) -> list[str]:
-    old, new = limits_in(before), limits_in(after)
+    old = limits_in(before)
+    new = limits_in(after)
     if old is None or new is None:
         return [] if before == after else list(_LIMITS)
     return [name for name, (_, is_weaker) in _LIMITS.items() if is_weaker(old, new)]

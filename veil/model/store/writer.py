@@ -88,7 +88,8 @@ class Writer:
         self._objects = objects
         self.touched: list[tuple[int, ObjectId]] = []
         """The objects that may have changed."""
-        self._block = self._time_s = 0
+        self._block = 0
+        self._time_s = 0
         self.term = Term(0)
         """The term of the block that is being written."""
         self._tip = self._read_tip()
@@ -113,7 +114,9 @@ class Writer:
 
     def begin_block(self, number: int, timestamp_s: int) -> None:
         """Begins the changes of block ``number``. The first block of a term records which nodes were members before it."""
-        self._block, self._time_s, tip = number, timestamp_s, self._tip
+        self._block = number
+        self._time_s = timestamp_s
+        tip = self._tip
         hourly = (tip is not None and is_hour(tip.term)) or self._is_hourly()
         self.term = term_of(number, timestamp_s, hourly=hourly)
         # Before the first event there is nothing to fix: followers that saw those blocks and those that did not must agree.
@@ -124,7 +127,8 @@ class Writer:
     def _possible_coordinators(self) -> list[PeerId]:
         active = [node_from(row) for row in self._tables.scan(NODES, "status = ? AND proven", ACTIVE)]
         origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
-        records, policy = map(organisation_from, self._tables.scan(ORGANISATION_RECORDS)), self._tables.read(POLICY, 1)
+        records = map(organisation_from, self._tables.scan(ORGANISATION_RECORDS))
+        policy = self._tables.read(POLICY, 1)
         small = small_among(active, records, policy[1] if policy else b"", lambda node: origins.get(node.operator, node.operator))
         return sorted(node.peer for node in active if node.peer not in small)
 
@@ -151,7 +155,8 @@ class Writer:
         self._objects.clear()
         self._objects.update({(row[0], row[1]): object_from(row) for row in self._tables.scan(OBJECTS)})
         self.touched += self._objects
-        self._tip, self._hourly = self._read_tip(), None
+        self._tip = self._read_tip()
+        self._hourly = None
 
     def finalize(self, level: str, block: int) -> None:
         """Records that every block up to ``block`` has reached the finality ``level``."""

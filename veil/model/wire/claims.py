@@ -81,7 +81,8 @@ def address_at(namespace: str, claim: str, origin: ClaimOrigin) -> ClaimAddress:
     match = _AFTER_VOLUME.fullmatch(claim[volume_chars:]) if volume_chars else None
     if match is None or int(match["replica"]) >= REPLICAS_MAX:
         return ClaimAddress(namespace=namespace, owner=claim, uid=uid)
-    volume, replica = claim[:volume_chars], int(match["replica"])
+    volume = claim[:volume_chars]
+    replica = int(match["replica"])
     return ClaimAddress(namespace=namespace, owner=match["owner"], uid=uid, volume=volume, replica=replica)
 
 

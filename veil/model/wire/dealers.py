@@ -128,9 +128,16 @@ def origin_fields(epoch: KeyEpoch) -> Obj:
     """Returns who made the epoch and what that means, for users and programs. It must have passed :func:`check_dealers`."""
     if not isinstance(epoch, SignedEpoch):
         return {"madeBy": "OneDealer", "trust": ONE_DEALER}
-    runs, kept, block, block_hash = TWIN_RUNS, 0, 0, b""  # twins pick no run; programs find the same fields
+    # twins pick no run; programs find the same fields
+    runs = TWIN_RUNS
+    kept = 0
+    block = 0
+    block_hash = b""
     if isinstance(epoch, JointKeyEpoch):
-        runs, kept, block, block_hash = epoch.runs, epoch.kept, epoch.block, epoch.block_hash
+        runs = epoch.runs
+        kept = epoch.kept
+        block = epoch.block
+        block_hash = epoch.block_hash
     return {
         "madeBy": "SeveralDealers",
         "trust": "the designated node holds the whole secret key" if epoch.mode == "designated" else joint_trust(runs),

@@ -88,7 +88,8 @@ def _annex_splits(envelope: Envelope, annex: Annex) -> Iterator[tuple[Envelope, 
 
     if not annex.unknown:
         yield replace(envelope, annex=b""), b""
-    on_chain, annex = replace(envelope, labels={}), replace(annex, labels=envelope.labels)
+    on_chain = replace(envelope, labels={})
+    annex = replace(annex, labels=envelope.labels)
     yield with_annex(on_chain, annex)
     if places := envelope.steering.places:
         steering = replace(on_chain.steering, places=(), places_in_annex=True)
@@ -143,7 +144,8 @@ def require_carried(original: ExtensibleMessage, decoded: ExtensibleMessage, *, 
     The ``rewritten`` fields are not compared, because the form has its own way to treat them.
     """
     for name in set(original.__struct_fields__) - rewritten:
-        value, decoded_value = getattr(original, name), getattr(decoded, name)
+        value = getattr(original, name)
+        decoded_value = getattr(decoded, name)
         if isinstance(value, ExtensibleMessage):
             require_carried(value, decoded_value, rewritten=rewritten)
         elif value != decoded_value:

@@ -223,7 +223,8 @@ def _template(data: bytes) -> bytes:
     A runtime class counts as its label, because the released form cannot tell the two apart.
     """
     fields = {name: value for name, value in fields_of(data, Envelope).items() if name not in _OUTSIDE_TEMPLATE}
-    selector, runtime_class = fields.get("node_selector", {}), fields.get("runtime_class", "")
+    selector = fields.get("node_selector", {})
+    runtime_class = fields.get("runtime_class", "")
     if isinstance(selector, dict) and isinstance(runtime_class, str):
         fields |= {"node_selector": selector | runtime_labels(runtime_class), "runtime_class": ""}
     return canonical(fields)

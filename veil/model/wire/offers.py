@@ -31,7 +31,8 @@ ORGANISATION_LABEL = "veil.dev/organisation"
 ARCH_LABEL = "kubernetes.io/arch"
 """This label names the processor that a node's containers run on, by the name that images have for it: amd64, arm64."""
 
-OS_LABEL, OS = "kubernetes.io/os", "linux"
+OS_LABEL = "kubernetes.io/os"
+OS = "linux"
 
 FLAG_LABELS = {NETWORK_LABEL: "network", PID_LABEL: "pid", IPC_LABEL: "ipc", NFS_LABEL: "nfs", LEAVE_LABEL: "ask_freely"}
 """Maps each label to the boolean field of :class:`NodeOffers` that it stands for."""

@@ -57,7 +57,8 @@ def pad(plaintext: bytes) -> bytes:
 
 def pad_to_class(plaintext: bytes, least_bytes: int = CLASS_BYTES) -> bytes:
     """Pads as :func:`pad` does, to ``least_bytes`` times a power of four: the length reveals only the size class."""
-    padded, size = plaintext + b"\x80", least_bytes
+    padded = plaintext + b"\x80"
+    size = least_bytes
     while size < len(padded):
         size *= 4
     return padded + bytes(size - len(padded))

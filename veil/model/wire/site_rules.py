@@ -69,11 +69,13 @@ def message_of(refusals: Iterable[tuple[str, SiteRefusal]]) -> str:
     """Returns the message for the refusals of these nodes, by their names: as many whole ones as an Instance has room for."""
     clauses = []
     for node, refusal in refusals:
-        image, dataset = _format_index(" (image {})", refusal.image), _format_index(" (dataset {})", refusal.dataset)
+        image = _format_index(" (image {})", refusal.image)
+        dataset = _format_index(" (dataset {})", refusal.dataset)
         clauses.append(f"{node} {_WORDS[refusal.rule]}{image}{dataset}")
     more = ""
     while len(message := "; ".join(clauses) + more) > REASON_MAX_CHARS:
-        clauses, more = clauses[:-1], _MORE
+        clauses = clauses[:-1]
+        more = _MORE
     return message
 
 

@@ -30,9 +30,12 @@ class OwnCertificates:
     def ensure(self) -> ApiCertificates:
         """Returns the files, which are valid now. Blocks."""
         if self._is_due():
-            hosts, now_s = self._hosts(), self._clock.now_s()
+            hosts = self._hosts()
+            now_s = self._clock.now_s()
             ensure_certificates(self._directory, hosts, self._clock)
-            self._checked_hosts, self._checked_s, self._are_loaded = hosts, now_s, not self._contexts
+            self._checked_hosts = hosts
+            self._checked_s = now_s
+            self._are_loaded = not self._contexts
         return ApiCertificates.of(self._directory)
 
     def context(self) -> ssl.SSLContext:

@@ -52,7 +52,8 @@ class ConsoleListener:
         if self._settings.console_listen is None:
             return ""
         host, port = self._settings.console_listen
-        context, names = self._context(), self._endpoint.names(host)
+        context = self._context()
+        names = self._endpoint.names(host)
         texts = SigningTexts(self._chain_id(), self._guests.operator, self._clock, self._random)
         entrance = NodeLogin(
             name=self._settings.name,

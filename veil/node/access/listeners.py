@@ -83,7 +83,8 @@ class Endpoint:
             if port != self._last_port():
                 replace_file(self._port_file, str(port).encode())
             self._write_kubeconfigs(config)
-        self._config, self._bound_port = config, port
+        self._config = config
+        self._bound_port = port
         return server
 
     def _write_kubeconfigs(self, config: KubeConfig) -> None:
@@ -91,7 +92,8 @@ class Endpoint:
 
         The node's own comes last, because it says which entries of the operator's file are this node's.
         """
-        own, earlier = self.directory / "kubeconfig", None
+        own = self.directory / "kubeconfig"
+        earlier = None
         with suppress(ConfigInvalid):
             earlier = kubeconfig.load(own)
         try:

@@ -42,10 +42,12 @@ class NodeAbsence:
 
     def check(self) -> None:
         """Notes the start or the end of an absence. Call it every few seconds."""
-        now_s, trouble = self._clock.monotonic_s(), self._trouble() if self._has_standby() else ""
+        now_s = self._clock.monotonic_s()
+        trouble = self._trouble() if self._has_standby() else ""
         if not trouble:
             self._well_s = now_s
-        stood_aside, self.stands_aside = self.stands_aside, now_s - self._well_s >= ABSENT_AFTER_S
+        stood_aside = self.stands_aside
+        self.stands_aside = now_s - self._well_s >= ABSENT_AFTER_S
         if self.stands_aside and not stood_aside:
             log.warning("this node keeps its replicas, and leaves its other work to the members: %s", trouble)
         if self.has_slept or (stood_aside and not self.stands_aside):

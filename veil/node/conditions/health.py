@@ -90,11 +90,13 @@ class NodeHealth:
         """Runs all checks, and writes what they found once the registry has this node under its name."""
         results = {condition.kind: await condition.examine() for condition in self._conditions}
         self.verdicts = {kind: verdict for kind, (verdict, _) in results.items()}
-        node, facts = self._store.find("Node", "", self._name()), self._facts()
+        node = self._store.find("Node", "", self._name())
+        facts = self._facts()
         if node is None or (node, self.verdicts, facts) == self._written:
             return
         status = dict(node.get("status", {}))
-        before, now = conditions_of(node), self._now()
+        before = conditions_of(node)
+        now = self._now()
         conditions = [entry for entry in before if entry["type"] not in self.verdicts]
         for kind, (verdict, error_class) in results.items():
             entry = new_condition(kind, *verdict, before=before, now=now)

@@ -64,7 +64,8 @@ class StandstillWatch:
         self._clock = clock
         self._on_change = on_change
         self._standstill: Standstill | None = None
-        self._checked_s = self._live_s = -math.inf
+        self._checked_s = -math.inf
+        self._live_s = -math.inf
         self._reported_block: int | None = None
         self.failure = ""
         """Says why the last look showed nothing current; empty if it did."""
@@ -122,7 +123,8 @@ class StandstillWatch:
         return None
 
     async def _ask_service(self) -> Standstill | None:
-        asked_s, status = self._clock.monotonic_s(), await chain_status(self._directory)
+        asked_s = self._clock.monotonic_s()
+        status = await chain_status(self._directory)
         self.failure = "its chain catches up" if status.catching_up and not status.is_stopped else ""
         connected = sum(validator.is_connected for validator in status.validators)
         if status.is_stopped or status.catching_up or connected < status.needed:
@@ -160,7 +162,8 @@ def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
 
 def _silent_organisations(projection: Projection, mesh: Mesh) -> set[Address]:
     """Returns the organisations of which no node answers this one."""
-    alive, nodes = _live_peers(mesh), _full_members(projection)
+    alive = _live_peers(mesh)
+    nodes = _full_members(projection)
     return {node.organisation for node in nodes} - {node.organisation for node in nodes if node.peer in alive}
 
 

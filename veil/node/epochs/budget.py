@@ -84,6 +84,7 @@ class DecryptionBudget:
         """Returns how many decisions of ``epoch`` fell into the last PACE_DAYS."""
         now_s = self._clock.now_s()
         if (pace_key := (epoch, now_s // PACE_KEPT_S)) != self._pace_key:
-            self._pace_key, self._recent = pace_key, self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
+            self._recent = self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
+            self._pace_key = pace_key
             self._has_older = self._rounds.count(epoch) > self._recent
         return self._recent

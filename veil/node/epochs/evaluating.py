@@ -73,14 +73,16 @@ class MemberEvaluator:
         except Unavailable as error:
             await self.child.close()
             pause_s = EVALUATOR_RETRY_S if isinstance(error, tuple(_REASONS)) else self._pause_s
-            self._start_error, self._retry_s = error, asyncio.get_running_loop().time() + pause_s
+            self._retry_s = asyncio.get_running_loop().time() + pause_s
+            self._start_error = error
             self._pause_s = min(2 * self._pause_s, EVALUATOR_RETRY_S)
             log.warning("this committee member abstains: %s", error.message)
         except BaseException:
             await self.child.close()
             raise
         else:
-            self._start_error, self._pause_s = None, BUSY_RETRY_S
+            self._start_error = None
+            self._pause_s = BUSY_RETRY_S
 
     async def close(self) -> None:
         """Ends the child."""

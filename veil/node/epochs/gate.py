@@ -99,7 +99,8 @@ class EpochGate:
         """Returns what an epoch that is not admitted waits for, and what an operator can do."""
         if not self._has_begun:
             return f"this node has not read the chain to its end, and accepts epoch {row.epoch} only then"
-        digest, compare = row.digest.hex(), "If the ceremony printed this digest"
+        digest = row.digest.hex()
+        compare = "If the ceremony printed this digest"
         if row.digest in self._unshared:
             return f"one organisation may have the whole key of epoch {row.epoch}: vote `veil key retire {row.epoch} --force`"
         if self._follows_members and self._is_newcomer():
@@ -197,7 +198,8 @@ class EpochGate:
             if signed.signer in seats and signed.signer not in consents and self._is_consent(signed, row.digest):
                 consents[PeerId(signed.signer)] = signed
         self._missing[row.digest] = sorted(seats - consents.keys())
-        organisation_of, present = partial(organisation_in, self._projection), consents.keys() & self._projection.members().keys()
+        organisation_of = partial(organisation_in, self._projection)
+        present = consents.keys() & self._projection.members().keys()
         if hands_over(epoch, present, organisation_of) if is_first else has_consent(epoch, trusted, consents, organisation_of):
             self._accept(row)
 

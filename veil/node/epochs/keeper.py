@@ -122,7 +122,8 @@ class EpochKeeper:
 
     async def sync(self) -> None:
         """Loads the active epoch and prepares the next. Raises what kept an epoch from being complete; it is tried again."""
-        active, self._next = self._projection.active_epoch(), self._projection.next_epoch()
+        active = self._projection.active_epoch()
+        self._next = self._projection.next_epoch()
         proposed = [row for row in (active, self._next) if row is not None]
         self._refused = [row for row in proposed if not self._gate.admits(row)]
         await self._forget({row.digest for row in proposed})
@@ -139,7 +140,8 @@ class EpochKeeper:
             if self._working != active.digest:
                 await self._work_with(None)
             raise
-        self.problem, self.error = "", None
+        self.problem = ""
+        self.error = None
         await self._work_with(active.digest)
         await self._prepare()
 
@@ -169,12 +171,14 @@ class EpochKeeper:
             self._on_parts(loaded.parts)
 
     async def _work_with(self, digest: Digest | None) -> None:
-        before, last = self._working, self._last
+        before = self._working
+        last = self._last
         if digest == before:
             return
         self._working = digest
         if before is not None:
-            self._last, self._last_until_s = before, asyncio.get_running_loop().time() + OVERLAP_S
+            self._last_until_s = asyncio.get_running_loop().time() + OVERLAP_S
+            self._last = before
         elif last == digest:
             self._last = None
         self._on_parts(self.parts)

@@ -81,7 +81,8 @@ class LoadedEpoch:
         """Ends the evaluator. Everything else stays usable."""
         if self.member is not None:
             await self.member.close()
-            self.member, self.parts = None, replace(self.parts, evaluator=None)
+            self.parts = replace(self.parts, evaluator=None)
+            self.member = None
 
 
 class EpochLoader:
@@ -159,7 +160,8 @@ class EpochLoader:
                 f"the registry does not name this node's journal for its share of epoch {epoch.epoch} yet",
                 hint="the node publishes it by itself; the operator's account needs funds for the transaction",
             )
-        read_again, directory = partial(self._fetch_material, epoch), self._keys_directory
+        read_again = partial(self._fetch_material, epoch)
+        directory = self._keys_directory
         return MemberEvaluator(
             ChildEvaluator(material, read_again=read_again, keys_directory=directory, threads=self._threads, engine=self._engine)
         )

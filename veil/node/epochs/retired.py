@@ -38,7 +38,8 @@ class RetiredEpochs:
         While the description of an unretired epoch is not on this disk, only shares are removed: its keys may be among those of a
         retired one.
         """
-        now_s, rows = self._clock.monotonic_s(), self._projection.epochs()
+        now_s = self._clock.monotonic_s()
+        rows = self._projection.epochs()
         retired = [row for row in rows if not row.active and now_s - self._since_s.setdefault(row.digest, now_s) >= KEPT_S]
         for epoch in {row.epoch for row in retired}.intersection(self._shares.epochs()):
             self._shares.remove(epoch)

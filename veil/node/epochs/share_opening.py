@@ -42,7 +42,9 @@ def open_share(
 def _join_pieces(
     epoch: KeyEpoch, key: KeyName, sealed: bytes, member: int, sealing_keys: SealingKeys
 ) -> Secret | ConditionVerdict:
-    number, dealers, boxes = Epoch(epoch.epoch), dealers_of(epoch), decode(sealed, ShareBoxes).boxes
+    number = Epoch(epoch.epoch)
+    dealers = dealers_of(epoch)
+    boxes = decode(sealed, ShareBoxes).boxes
     if len(boxes) != len(dealers):
         return _invalid(f"it has {len(boxes)} boxes for {len(dealers)} dealers")
     opened = [sealing_keys.open(number, box) for box in boxes]

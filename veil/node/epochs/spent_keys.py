@@ -45,7 +45,8 @@ class SpentSealingKeys:
 
     async def sync(self) -> None:
         """Forgets each key whose share is stored, or that has been useless for KEPT_S. Raises StorageUnavailable."""
-        now_s, numbers = self._clock.monotonic_s(), self._keys.epochs()
+        now_s = self._clock.monotonic_s()
+        numbers = self._keys.epochs()
         self._useless_since_s = {
             number: self._useless_since_s.get(number, now_s) for number in numbers if self._is_useless(number)
         }

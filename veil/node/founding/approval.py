@@ -84,10 +84,12 @@ async def requests_of(council: Council, name: str) -> list[Invitation]:
 
 async def approve_heard(cluster: OwnCluster, asking: list[Invitation], words: str) -> Obj:
     """Votes for the request that has these words, and returns its fields after that. Raises InvalidInput, Untrusted."""
-    heard_words, name = parse_words(words), asking[0].name
+    heard_words = parse_words(words)
+    name = asking[0].name
     words_for = partial(six_words, cluster.answers.charter, cluster.genesis, cluster.chain.deploy_block)
     for invitation in asking:
-        checkpoint, right_words = None, []
+        checkpoint = None
+        right_words = []
         if invitation.kind is not JoinKind.SMALL:
             checkpoint = await cluster.checkpoint(invitation.ticket)
             right_words.append(await asyncio.to_thread(words_for, invitation.digest, checkpoint))

@@ -103,10 +103,12 @@ def checkpoint_in(line: InvitationLine | None) -> Checkpoint | None:
 
 def parse_line(text: str) -> InvitationLine:
     """Reads a line, also one that a mail program has broken or quoted. Raises InvalidInput."""
-    digits, data = re.sub(r"[\W_]", "", text.lower()).partition(PREFIX)[2], b""
+    digits = re.sub(r"[\W_]", "", text.lower()).partition(PREFIX)[2]
+    data = b""
     with suppress(ValueError):
         data = base64.b32decode(digits.upper() + "=" * (-len(digits) % 8))
-    body, check = data[:-CHECK_BYTES], data[-CHECK_BYTES:]
+    body = data[:-CHECK_BYTES]
+    check = data[-CHECK_BYTES:]
     if check != sha256(body)[:CHECK_BYTES]:
         hint = f"copy it from {PREFIX} to its end, and put it in quotes if it has several lines"
         raise InvalidInput("the invitation is incomplete or changed", hint=hint)

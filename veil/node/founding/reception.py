@@ -91,12 +91,14 @@ class Reception:
 
     async def close(self) -> None:
         if self._open is not None:
-            (port, runner), self._open = self._open, None
+            (port, runner) = self._open
+            self._open = None
             port.close()
             await runner.cleanup()
 
     async def _listen(self, address: str) -> None:
-        app, port = web.Application(client_max_size=REQUEST_MAX_BYTES), WebPort(server_context(self._identity))
+        app = web.Application(client_max_size=REQUEST_MAX_BYTES)
+        port = WebPort(server_context(self._identity))
         app.router.add_post(PATH, self._serve)
         port.watch(app)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=1.0)
@@ -131,7 +133,8 @@ class Reception:
         if invitation.request != request:
             raise Conflict("another machine has used this invitation, so a thief may have read it")
         names = {row.id: row.name for row in await council.organisations() if row.has_vote}
-        is_admitted, genesis = invitation.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
+        is_admitted = invitation.status is InvitationStatus.ADMITTED
+        genesis = ChainFiles(self._directory).genesis
         progress = JoinProgress(
             is_admitted=is_admitted,
             approvals=len(invitation.approvals),
@@ -150,8 +153,10 @@ class Reception:
 
 async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgress:
     """Sends the request, which can be repeated. Raises Refused, Untrusted, NodeUnavailable."""
-    url, body = URL.build(scheme="https", host=line.host, port=PORT, path=PATH), b""
-    timeout, fingerprint = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10), aiohttp.Fingerprint(line.certificate)
+    url = URL.build(scheme="https", host=line.host, port=PORT, path=PATH)
+    body = b""
+    timeout = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10)
+    fingerprint = aiohttp.Fingerprint(line.certificate)
     try:
         async with (
             aiohttp.ClientSession(timeout=timeout) as session,  # noqa: TID251 - the operator gave the invitation

@@ -12,7 +12,8 @@ PREFIX = Path("/opt/veil")
 DEFAULT_DIRECTORY = Path("/var/lib/veil")
 """The units of a release name these two paths."""
 
-NODE_UNIT, CHAIN_UNIT, CONTAINERS_UNIT = ALL_UNITS = ("veil-node.service", "veil-chain.service", "veil-containers.service")
+ALL_UNITS = ("veil-node.service", "veil-chain.service", "veil-containers.service")
+NODE_UNIT, CHAIN_UNIT, CONTAINERS_UNIT = ALL_UNITS
 
 SHIPPED = Path("lib/systemd/system")
 """An installation has its release's units here."""

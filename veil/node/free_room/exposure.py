@@ -42,7 +42,8 @@ OTHERS = "others"
 SAVE_S = 60
 """How often counts go to the journal and the Node. A round never waits for the disk, and a stop loses this much."""
 
-_ANSWERED, _UNRESERVED = "rounds-answered-", "rounds-unreserved-"
+_ANSWERED = "rounds-answered-"
+_UNRESERVED = "rounds-unreserved-"
 """These prefixes name an organisation's two counters: of all rounds, and of those that were answered without the reserve."""
 
 

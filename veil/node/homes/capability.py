@@ -47,7 +47,10 @@ class HomesCapability(Capability):
     """Keeps a namespace's service names available: as its home node, as a committee member, and as a holder of its replicas."""
 
     def __init__(self, node: CoreParts) -> None:
-        base, state, placement, directory = node.base, node.state, node.work.placement, node.base.settings.directory
+        base = node.base
+        state = node.state
+        placement = node.work.placement
+        directory = node.base.settings.directory
         self._node = node
         self._listening = StartListening(base.clock, placement.local.settings.renew_s)
         self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
@@ -81,7 +84,8 @@ class HomesCapability(Capability):
             self._node.later_parts.wake(Duty.OBJECTS)
 
     def _names(self) -> dict[NamespaceId, bytes]:
-        state, directory = self._node.state, self._node.traffic.service_directory
+        state = self._node.state
+        directory = self._node.traffic.service_directory
         if directory.is_listening:
             return {}
         namespaces = map(namespace_id, filter(state.acting.acts, state.store.namespaces("Workload")))

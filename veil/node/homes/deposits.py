@@ -46,7 +46,8 @@ class NameDeposits:
         """Sends each member what it lacks. Level-triggered."""
         if (committee := self._link.committee()) is None:
             return
-        before, self._sealed = self._sealed, {}
+        before = self._sealed
+        self._sealed = {}
         for namespace, names in self._names().items():
             sealed = before.get(namespace)
             if sealed is None or (sealed.names, sealed.committee) != (names, committee):

@@ -87,7 +87,8 @@ class NamesKeeper:
         return b""
 
     async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
-        question, now_s = decode(payload, StandbyQuestion), self._clock.monotonic_s()
+        question = decode(payload, StandbyQuestion)
+        now_s = self._clock.monotonic_s()
         namespace = question.namespace
         if alive_among(self._mesh, self._projection.namespace(namespace).homes):
             return b""

@@ -46,7 +46,8 @@ class HomeKeys:
 
     async def sync(self) -> None:
         """Gets the keys that are missing, and forgets those that this node needs no more. Level-triggered."""
-        parts, fetched = self._parts(), dict[NamespaceId, Mapping[Digest, bytes]]()
+        parts = self._parts()
+        fetched = dict[NamespaceId, Mapping[Digest, bytes]]()
         self._sealed_here.intersection_update(parts)
         if ended := self._adopted - parts.keys():
             self._contents.lend({}, life=b"", instead_of=ended)
@@ -80,7 +81,8 @@ class HomeKeys:
         if self._identity.peer_id in await self._contents.readers(envelope, digest):
             self._sealed_here.add(digest)
             return
-        namespace, path = namespace_of(envelope.object_id), self._path(envelope, digest)
+        namespace = namespace_of(envelope.object_id)
+        path = self._path(envelope, digest)
         if path.exists():
             await self._contents.adopt(envelope, digest, Secret(self._identity.open(path.read_bytes())))
         else:

@@ -29,7 +29,8 @@ class BoxShare(NamedTuple):
 def lock_box(content: bytes, committee: ShareHolders) -> Iterator[tuple[PeerId, BoxShare]]:
     """Yields each member with the box and its share of the key."""
     key = new_content_key().reveal()
-    box, shares = bytes(SecretBox(key).encrypt(pad(content))), split_secret(key, len(committee.members), committee.threshold)
+    box = bytes(SecretBox(key).encrypt(pad(content)))
+    shares = split_secret(key, len(committee.members), committee.threshold)
     for number, (member, share) in enumerate(zip(committee.members, shares, strict=True), start=1):
         yield member, BoxShare(box, number, share)
 

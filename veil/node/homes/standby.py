@@ -33,14 +33,20 @@ async def ask_committee(
     """
     if (committee := link.committee()) is None:
         return None
-    digest, names = (before.digest, before.names) if before else (b"", None)
+    if before:
+        digest = before.digest
+        names = before.names
+    else:
+        digest = b""
+        names = None
     question = encode(StandbyQuestion(namespace=namespace, records=records(namespace), known=digest))
     replies = await asyncio.gather(*(_ask(link, member, question) for member in alive_among(link.mesh, committee.members)))
     answers = [answer for answer in replies if answer is not None]
     if len(answers) < committee.threshold:
         return None
     if opened := open_box([answer.deposit for answer in answers if answer.deposit], committee.threshold, StandbyNames):
-        digest, names = sha256(opened[0]), opened[1]
+        digest = sha256(opened[0])
+        names = opened[1]
     votes = Counter(replica for answer in answers for replica in set(answer.replicas))
     return CommitteeView([replica for replica, count in votes.items() if count >= committee.threshold], names, digest)
 

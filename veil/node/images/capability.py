@@ -20,7 +20,8 @@ class ImagesCapability(Capability):
     """Serves pieces of loaded images as a home node, and lets the runtime fetch them as a replica's holder."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._base = node.state, node.base
+        self._state = node.state
+        self._base = node.base
         if isinstance(node.base.runtime, ContainerdRuntime):
             node.base.runtime.home_source = self._source
 
@@ -33,7 +34,8 @@ class ImagesCapability(Capability):
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ImagePieceQuestion)
-        namespace, data = namespace_id(question.namespace), None
+        namespace = namespace_id(question.namespace)
+        data = None
         if not self._state.follower.caught_up or not self._holds(sender, namespace):
             return encode(ImagePiece("refused"))
         if self._state.viewpoint.gives_images(namespace):

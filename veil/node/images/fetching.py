@@ -52,7 +52,8 @@ class HomeSource:
         return b"".join([piece async for piece in self.blob(descriptor)])
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
-        offset, has_more = 0, True
+        offset = 0
+        has_more = True
         while has_more and offset < descriptor.size_bytes:
             piece, has_more = await self._piece(descriptor, offset)
             offset += len(piece)
@@ -70,7 +71,8 @@ class HomeSource:
             raise ImageUnavailable(f"image {self._reference}: {why}") from None
 
     async def _ask_homes(self, descriptor: Descriptor, offset: int) -> tuple[bytes, bool]:
-        namespace, digest = self._reference.namespace, bytes.fromhex(descriptor.digest.partition(":")[2])
+        namespace = self._reference.namespace
+        digest = bytes.fromhex(descriptor.digest.partition(":")[2])
         away = {member.peer for member in self._mesh.members() if member.state in (PeerState.DEAD, PeerState.LEFT)}
         outcomes = set()
         for home in sorted(self._homes, key=lambda home: home in away):

@@ -55,13 +55,16 @@ class FoundClaims:
 
 def find_claims(binding: Binding, template: Mapping[str, Any], projection: Projection, node: LocalNode) -> FoundClaims:
     """Returns the claims of a replica that is bound here."""
-    claims, workload = FoundClaims(), _envelope(projection, KINDS["Workload"], binding.namespace, binding.workload)
+    claims = FoundClaims()
+    workload = _envelope(projection, KINDS["Workload"], binding.namespace, binding.workload)
     if workload is not None and workload.steering.ordered:
-        place, is_held = workload.steering.place(binding.replica), binding.replica in workload.steering.restoring
+        place = workload.steering.place(binding.replica)
+        is_held = binding.replica in workload.steering.restoring
         claims.are_here = not is_held and (place in ("", NOT_FETCHED) or same_place(place, node.place))
     for volume, reference in _claim_volumes(template):
         if "name" in reference:
-            name, uid = public_name_in(binding.aliases, KIND, str(reference["name"])), str(reference.get("uid"))
+            name = public_name_in(binding.aliases, KIND, str(reference["name"]))
+            uid = str(reference.get("uid"))
             claim = _named_claim(projection, binding.namespace, name, uid)
         elif workload is not None and workload.steering.by_claims:
             name = public_name_in(binding.aliases, KIND, claim_name(volume, binding.name, binding.replica))
@@ -123,7 +126,8 @@ def replicas_waiting_for_claims(
     One program at a time has a claim that is ReadWriteOncePod. A replica's own claim is also kept from the replica of that number
     of a deleted StatefulSet, which may still be ending.
     """
-    users, exclusive = defaultdict[tuple[str, str], list[Binding]](list), set[tuple[str, str]]()
+    users = defaultdict[tuple[str, str], list[Binding]](list)
+    exclusive = set[tuple[str, str]]()
     successions = defaultdict[tuple[bytes, int], list[Binding]](list)
     for binding, template in bound:
         status = node.status_of(binding.key)

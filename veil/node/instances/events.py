@@ -84,8 +84,10 @@ class InstanceEvents:
 
     def note(self, subject: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
         """Notes what happened to ``subject``, on ``node``. What is not ``usual`` is a warning."""
-        metadata, now_s = metadata_of(subject), self._clock.now_s()
-        namespace, names = metadata["namespace"], self._names.setdefault((metadata["namespace"], metadata["name"]), [])
+        metadata = metadata_of(subject)
+        now_s = self._clock.now_s()
+        namespace = metadata["namespace"]
+        names = self._names.setdefault((metadata["namespace"], metadata["name"]), [])
         stored = (self._store.find("Event", namespace, name) for name in names)
         events = sorted(filter(None, stored), key=_last_timestamp)
         same = next((event for event in events if (event["reason"], event["message"]) == (reason, message)), None)
@@ -101,7 +103,8 @@ class InstanceEvents:
 def events_for_change(before: Obj, after: Obj) -> list[tuple[str, str]]:
     """Returns reasons and messages of what is worth a note in this change."""
     events = []
-    placement, previous = after.get("placement") or {}, before.get("placement") or {}
+    placement = after.get("placement") or {}
+    previous = before.get("placement") or {}
     if placement and (not previous or placement.get("leaf") != previous.get("leaf")):
         where = f"on {after.get('node') or after.get('peer')}: shard {placement['shard']}"
         by = f"append {placement['sequence']}" if "sequence" in placement else "signed by two coordinators"
@@ -119,7 +122,8 @@ def events_for_change(before: Obj, after: Obj) -> list[tuple[str, str]]:
 
 
 def _event(subject: Obj, reason: str, message: str, node: str, now_s: float, *, usual: bool) -> Obj:
-    metadata, now = metadata_of(subject), rfc3339(now_s)
+    metadata = metadata_of(subject)
+    now = rfc3339(now_s)
     workload = (metadata.get("labels") or {}).get(LABEL_WORKLOAD)
     return {
         "apiVersion": "v1",

@@ -74,7 +74,8 @@ class Holders:
 
     def note_task(self, run: Obj, exists: bool) -> None:
         """Notes that a task's Instance was written or removed. Its node counts as a holder while it holds the task's slot."""
-        key, status = replica_of(run), run["status"]
+        key = replica_of(run)
+        status = run["status"]
         runs = self._tasks.pop(key.object_id, {})
         runs.pop(key, None)
         if exists and leaf_of(run) and not observed_of(run).has_ended:
@@ -104,7 +105,8 @@ class Holders:
 
     def find(self, instance: Obj) -> Holder | None:
         """Returns the holder of the place that the Instance shows: its own, or for a task its slot."""
-        holder, key = self._by_leaf.get(leaf_of(instance)), replica_of(instance)
+        holder = self._by_leaf.get(leaf_of(instance))
+        key = replica_of(instance)
         if holder is None or holder.key.namespace_id != key.namespace_id:
             return None
         return holder if holder.key == key or is_task(instance) else None

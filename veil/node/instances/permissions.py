@@ -48,14 +48,17 @@ def needed_permissions(view: ClusterView, envelope: Envelope, needs: MachineNeed
     """Returns which operators have to permit what, and how; empty if no known permission keeps the replica off a node."""
     if not (envelope.steering.leaves_data or needs.shared or needs.ports or needs.nfs or needs.directories):
         return ""
-    place, candidates = envelope.steering.place(replica), eligible_nodes(view, envelope)
-    accounts, strangers = view.asker(envelope.object_id).accounts, strangers_of(view, envelope.object_id)
+    place = envelope.steering.place(replica)
+    candidates = eligible_nodes(view, envelope)
+    accounts = view.asker(envelope.object_id).accounts
+    strangers = strangers_of(view, envelope.object_id)
     lenders: dict[_Permission, set[str]] = defaultdict(set)
     sentences = set()
     for node in view.nodes():
         if node.peer not in candidates or (place and not is_at(place, node.peer)):
             continue
-        is_own, lender = node.confirmed_operator in accounts, node.organisation_name or f"the operator of {node.name}"
+        is_own = node.confirmed_operator in accounts
+        lender = node.organisation_name or f"the operator of {node.name}"
         if needs.nfs and not is_own:
             sentences.add("no other organisation's node permits an nfs volume")
             continue

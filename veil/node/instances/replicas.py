@@ -64,7 +64,9 @@ def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[Wa
         if coordinates(object_of(sample)):
             coordinated += shards.of(shard)
     for instance in sorted(coordinated, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])):
-        workload_id, spec, metadata = object_of(instance), instance["spec"], metadata_of(instance)
+        workload_id = object_of(instance)
+        spec = instance["spec"]
+        metadata = metadata_of(instance)
         replica = WantedReplica(
             workload_id, Generation(spec["generation"]), int(spec["replica"]), metadata["namespace"], metadata["name"]
         )
@@ -82,7 +84,8 @@ def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home
     """
     is_home = cache(is_home)
     for instance in placed_instances(store):
-        workload_id, metadata = object_of(instance), metadata_of(instance)
+        workload_id = object_of(instance)
+        metadata = metadata_of(instance)
         if not coordinates(workload_id) and not is_home(workload_id):
             store.delete("Instance", metadata["namespace"], metadata["name"])
         elif not coordinates(workload_id) and "deletionTimestamp" in metadata:
@@ -110,7 +113,9 @@ class BoundTemplates:
             partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES)
         )  # the replicas of a workload have the same bytes
         decode_resources = cache(partial(decode, kind=Resources))
-        before, self._cache, templates = self._cache, {}, []
+        before = self._cache
+        self._cache = {}
+        templates = []
         for binding in bindings:
             key = (binding.template, binding.resources, binding.workload, binding.replica)
             if key not in before:
@@ -145,7 +150,8 @@ def desired_instances(
         if binding.key not in to_run:
             continue
         claims = find_claims(binding, template, projection, node)
-        key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
+        key = binding.key
+        row = projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
         if binding.alias:
             projection.names.learn(binding.object_id, binding.name)

@@ -164,7 +164,8 @@ class InstanceReports:
 
     def _report(self, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None, details: StatusDetails | None) -> None:
         """Shows a status. If the workload is not here yet, only the status of a replica without a node is kept for later."""
-        (workload_id, generation, replica), details_before = key, self._details.pop(key, None)
+        (workload_id, generation, replica) = key
+        details_before = self._details.pop(key, None)
         self._early_reports.pop(key, None)
         if details is not None:
             self._details[key] = details
@@ -194,7 +195,9 @@ class InstanceReports:
         return pod if pod and is_once(pod) and desired_of(pod).generation == instance["spec"]["generation"] else None
 
     def _report_once(self, instance: Obj, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None) -> None:
-        current, workload_id, now_s = instance.get("status") or {}, key.object_id, self._clock.monotonic_s()
+        current = instance.get("status") or {}
+        workload_id = key.object_id
+        now_s = self._clock.monotonic_s()
         if observed_of(instance).has_ended:
             return
         if bound is None and "peer" in current:
@@ -224,7 +227,8 @@ class InstanceReports:
 
     def _release_once(self, instance: Obj) -> None:
         """Handles a Pod with ``once`` that its node has given up. It gets another node only if it never started."""
-        current, now_s = instance.get("status") or {}, self._clock.now_s()
+        current = instance.get("status") or {}
+        now_s = self._clock.now_s()
         if once.has_begun(current):
             self._show_on_node(instance, once.failed_status(current, EVICTED, "its node has ended it", now_s))
         else:
@@ -273,7 +277,8 @@ class InstanceReports:
         bound: AnyBound | None,
         containers: list[Obj] | None = None,
     ) -> None:
-        before, spec = instance.get("status", {}), instance["spec"]
+        before = instance.get("status", {})
+        spec = instance["spec"]
         annotations = instance["metadata"].get("annotations") or {}
         if bound is not None and (
             changes := changes_after_report(annotations, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)
@@ -341,7 +346,8 @@ class InstanceReports:
 
     def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
         """Shows the error text ``words`` as the replica's message, for as long as its winner reports ``reason``."""
-        before, self._failure_details[key] = self._failure_details.get(key), (reason, words)
+        before = self._failure_details.get(key)
+        self._failure_details[key] = (reason, words)
         status, bound = self._last_reports.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
         instance = self._find(*key)
         if instance is None or status is None or status.reason != reason or before == (reason, words) or key in self.incomplete:
@@ -405,11 +411,13 @@ class InstanceReports:
         ``hears`` says whether a workload's winners renew here. ``viewed`` says whether a home node lists the replica for this
         viewer, which hears only of changes. An Instance from before this node's start gets a few renewals to be heard in.
         """
-        now_s, heard_s = self._clock.monotonic_s(), {}
+        now_s = self._clock.monotonic_s()
+        heard_s = {}
         unshown = {(workload_id, numbers) for workload_id, reports in self._last_reports.items() for numbers in reports}
         unplaced: set[ObjectId] = set()
         for obj in placed_instances(self._store):
-            workload_id, key = object_of(obj), _full_name(obj)
+            workload_id = object_of(obj)
+            key = _full_name(obj)
             heard_s[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
             numbers = obj["spec"]["generation"], obj["spec"]["replica"]
             unshown.discard((workload_id, numbers))
@@ -467,7 +475,8 @@ class InstanceReports:
         envelope = self._workload_envelope(workload_id)
         if envelope is None or (workload := find_stored(self._store, envelope)) is None:
             return
-        desired, instances = desired_of(workload), map(observed_of, instances_of(self._store, workload_id))
+        desired = desired_of(workload)
+        instances = map(observed_of, instances_of(self._store, workload_id))
         alive = [
             observed for observed in instances if observed.generation == desired.generation and observed.phase != TERMINATING
         ]
@@ -551,14 +560,18 @@ class InstanceReports:
 
     def _refresh(self, workload: Obj) -> bool:
         """Recomputes one status if it may differ. Returns False while an Instance has yet to be ready for long enough."""
-        key, now_s = _full_name(workload), self._clock.now_s()
+        key = _full_name(workload)
+        now_s = self._clock.now_s()
         if is_bare(workload["spec"]):
             self._relabel(workload)
-        instances, kind = instances_of(self._store, object_of(workload)), self._status_kind(object_of(workload))
+        instances = instances_of(self._store, object_of(workload))
+        kind = self._status_kind(object_of(workload))
         settled = sum(settles_s(workload, obj) <= now_s for obj in instances)
-        inputs, version = [kind, str(settled), *map(_version, instances)], _version(workload)
+        inputs = [kind, str(settled), *map(_version, instances)]
+        version = _version(workload)
         if self._status_inputs.get(key) != [*inputs, version]:
-            uncounted, now = departed_status if kind == "departed" else withheld_status, rfc3339(now_s)
+            uncounted = departed_status if kind == "departed" else withheld_status
+            now = rfc3339(now_s)
             status = workload_status(workload, instances, now) if kind == "shown" else uncounted(workload, now)
             version = _version(self._write_status(workload, status))
         self._status_inputs[key] = [*inputs, version]

@@ -33,7 +33,8 @@ def exceeded_resource(room: Figures, sizes: Iterable[Figures]) -> str:
 
 def unmet_need(slot: Obj, task: Obj) -> str:
     """Returns something that a task needs of a node, and that its slot was not placed for; empty if there is nothing."""
-    offered, needs = needs_of(slot), needs_of(task)
+    offered = needs_of(slot)
+    needs = needs_of(task)
     absent = [
         *(f"the claim {name}" for name in named_claims(task) if name not in named_claims(slot)),
         *(f"the dataset {name}" for name in needs.datasets if name not in offered.datasets),
@@ -74,7 +75,8 @@ class SlotTask:
 
     def __init__(self, order: TaskOrder, slot: DesiredInstance) -> None:
         self._binding = binding_of(order, slot.namespace)
-        template, room = template_of(self._binding, partial(decode, kind=Body)), slot.resources.total()
+        template = template_of(self._binding, partial(decode, kind=Body))
+        room = slot.resources.total()
         figures = decode(order.resources, Resources).containers
         containers = {container["name"]: figures[container["name"]] for container in lasting(template)}
         self.asked = Resources(containers=containers, gpu=slot.resources.gpu)

@@ -116,7 +116,9 @@ class Slots:
         self._slots = {
             self.node.leaf(key): instance for key, instance in desired.items() if POOL in instance.spec and not instance.reserved
         }
-        self._ended, self._grace, self.is_known = set(ended), grace or Grace(), True
+        self._ended = set(ended)
+        self._grace = grace or Grace()
+        self.is_known = True
         self._settle()
 
     @property
@@ -149,7 +151,8 @@ class Slots:
             return "no slot"
         if self.node.is_closed(slot.key):
             return "closed"
-        key, task = binding_of(order, slot.namespace).key, _parse_order(order, slot)
+        key = binding_of(order, slot.namespace).key
+        task = _parse_order(order, slot)
         if key in self.records or key in self._present or key in self._others or (task and not self._has_room(slot, task)):
             return "later"
         record = HostedTask(
@@ -171,7 +174,8 @@ class Slots:
         """Notes the tasks that their home node still expects, each with its grace period if it is deleted."""
         for key, stop_s in tasks.items():
             if (present := self._present.get(key)) is not None and (present.is_confirmed, present.stop_s) != (True, stop_s):
-                present.is_confirmed, present.stop_s = True, stop_s
+                present.is_confirmed = True
+                present.stop_s = stop_s
                 self._settle_soon()
 
     def _has_room(self, slot: DesiredInstance, task: SlotTask) -> bool:
@@ -208,7 +212,8 @@ class Slots:
 
     def report(self, key: ReplicaKey) -> TaskReport | None:
         """Returns a task's status; None until the agent has reported one."""
-        record, present = self.records[key], self._present.get(key)
+        record = self.records[key]
+        present = self._present.get(key)
         if record.end is not None or present is None or present.status is None:
             return record.end
         return TaskReport(ticket=record.order.ticket, status=present.status, containers=self._agent.containers(key))
@@ -320,7 +325,8 @@ class Slots:
 
         A slot keeps its room until its last task is gone. Its status says nothing of tasks.
         """
-        now_s, before = self.node.clock.now_s(), self._slot_statuses
+        now_s = self.node.clock.now_s()
+        before = self._slot_statuses
         self._slot_statuses = dict.fromkeys(used, terminating(None, now_s))
         self._slot_statuses |= {
             slot.key: _slot_status(slot, now_s, is_used=slot.key in used, is_closed=self.node.is_closed(slot.key))

@@ -74,7 +74,9 @@ class UpdatedObjects:
         self, desired: dict[ReplicaKey, DesiredInstance], bindings: Iterable[Binding]
     ) -> dict[ReplicaKey, DesiredInstance]:
         """Returns all desired Instances with the newest values. One that cannot be run waits for another template instead."""
-        before, self._replicas, self._is_known = self._replicas, {}, True
+        before = self._replicas
+        self._replicas = {}
+        self._is_known = True
         updated = dict(desired)
         for binding in bindings:
             instance = desired.get(binding.key)
@@ -90,12 +92,15 @@ class UpdatedObjects:
         return updated
 
     def _find_changes(self, replica: _Replica) -> None:
-        binding, changes, lacking = replica.binding, dict[ObjectReference, _Update | None](), []
+        binding = replica.binding
+        changes = dict[ObjectReference, _Update | None]()
+        lacking = []
         workload = self._projection.object(KINDS["Workload"], binding.object_id)
         has_read = workload is not None and workload.generation >= binding.generation
         for reference, sealed in replica.sealed.items():
             row_key = _row_key(binding, reference)
-            row, update = self._projection.object(*row_key), self._read(self._file_name(*row_key))
+            row = self._projection.object(*row_key)
+            update = self._read(self._file_name(*row_key))
             if update is not None and update.generation > sealed:
                 changes[reference] = update
             if row is None and reference.optional and has_read:
@@ -104,9 +109,11 @@ class UpdatedObjects:
             if row is not None and is_newer and sealed_spec_of(row) not in (b"", update and update.digest):
                 lacking.append(row)
         if changes != replica.changes:
-            replica.changes, replica.spec = changes, _template_with(binding, changes)
+            replica.spec = _template_with(binding, changes)
+            replica.changes = changes
         if lacking and not replica.lacking:
-            replica.lacks_since_s, replica.has_given_up = self._clock.monotonic_s(), False
+            replica.lacks_since_s = self._clock.monotonic_s()
+            replica.has_given_up = False
         replica.lacking = lacking
 
     def _with_updates(self, instance: DesiredInstance, replica: _Replica) -> DesiredInstance:
@@ -135,7 +142,8 @@ class UpdatedObjects:
     async def keep(self, row: ObjectRow, values: Obj) -> None:
         """Keeps an object's values; on a full disk only in memory."""
         name = self._file_name(row.kind, row.object_id)
-        update = self._updates[name] = _Update("updated-object/1", row.template_generation, sealed_spec_of(row), values)
+        update = _Update("updated-object/1", row.template_generation, sealed_spec_of(row), values)
+        self._updates[name] = update
         try:
             await asyncio.to_thread(replace_file, self._folder / name, seal(self._identity.peer_id, msgspec.json.encode(update)))
         except OSError as error:

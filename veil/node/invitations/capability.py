@@ -15,7 +15,8 @@ class InvitationsCapability(Capability):
     """Opens a port for joiners while this node keeps an invitation."""
 
     def __init__(self, node: CoreParts) -> None:
-        base, settings = node.base, node.base.settings
+        base = node.base
+        settings = node.base.settings
         self._reception = Reception(
             settings.directory,
             base.identity,

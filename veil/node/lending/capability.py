@@ -15,7 +15,9 @@ class LendingCapability(Capability):
     """Keeps the operator in charge of what the node lends."""
 
     def __init__(self, node: CoreParts) -> None:
-        state, work, slots = node.state, node.work, node.work.hosting.slots
+        state = node.state
+        work = node.work
+        slots = node.work.hosting.slots
         parts = LendingNode(
             guests=state.guests,
             placement=work.placement,

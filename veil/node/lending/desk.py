@@ -83,7 +83,8 @@ class LendingDesk:
         } | self._other_organisations()
 
     def _report(self, machine: LendableMachine, *warnings: str) -> Obj:
-        guests, terms = self._guests, self._guests.lending.terms
+        guests = self._guests
+        terms = self._guests.lending.terms
         bindings = [binding for binding in self._reclaiming.unfinished_bindings() if not guests.owns(binding.object_id)]
         known = (*self._other_organisations().values(), *terms.quotas, *(terms.borrowers or ()))
         held: dict[str, list[Binding]] = {organisation: [] for organisation in known}
@@ -110,7 +111,8 @@ class LendingDesk:
         }
 
     def _borrower(self, organisation: str, bindings: list[Binding]) -> Obj:
-        terms, quota = self._guests.lending.terms, self._guests.quota(organisation)
+        terms = self._guests.lending.terms
+        quota = self._guests.quota(organisation)
         return {
             "id": organisation,
             "name": self._guests.name_of(organisation),

@@ -49,7 +49,9 @@ class Reclaiming:
 
     def __init__(self, node: LendingNode) -> None:
         self._node = node
-        self._guests, self._book, self._placement = node.guests, node.guests.book, node.placement
+        self._guests = node.guests
+        self._book = node.guests.book
+        self._placement = node.placement
         self._local = node.placement.local
         self._waits_until_s = self._local.now() + START_S
         self._used_bytes: Counter[ReplicaKey] = Counter()
@@ -80,7 +82,8 @@ class Reclaiming:
 
         Without the chain the node cannot tell which organisation owns a replica, and only keeps the deadlines that it has given.
         """
-        bindings, has_read_chain = self._guest_bindings(), self._local.has_read_chain()
+        bindings = self._guest_bindings()
+        has_read_chain = self._local.has_read_chain()
         is_known = all(binding.state != "bound" or self._placement.status_of(binding.key) for binding in bindings)
         if has_read_chain and is_known:
             self._waits_until_s = float("-inf")
@@ -95,7 +98,9 @@ class Reclaiming:
         return [binding for binding in self.unfinished_bindings() if not self._guests.owns(binding.object_id)]
 
     def _decide(self, bindings: list[Binding], now_s: int) -> None:
-        book, guests, terms = self._book, self._guests, self._guests.lending.terms
+        book = self._book
+        guests = self._guests
+        terms = self._guests.lending.terms
         if (own := guests.projection.node(self._local.peer)) is not None and own.status == "Active":
             book.is_drained = False
         present = {guests.stay_name(binding.object_id) for binding in bindings if binding.state != "reserved"}
@@ -110,7 +115,8 @@ class Reclaiming:
         book.save()
 
     def _places(self, bindings: list[Binding], now_s: int) -> list[GuestPlace]:
-        guests, places = self._guests, []
+        guests = self._guests
+        places = []
         for binding in bindings:
             workload = find_workload(self._local.view, binding.object_id)
             steering = workload.envelope.steering if workload else Steering()
@@ -129,7 +135,8 @@ class Reclaiming:
             places.append(place)
         for number, (heir, figures) in enumerate(self._placement.kept_places()):
             if not guests.owns(heir):
-                organisation, name = guests.organisation(heir), f"kept-{number}"
+                organisation = guests.organisation(heir)
+                name = f"kept-{number}"
                 places.append(
                     GuestPlace(name=name, organisation=organisation, figures=figures, stay=Stay(now_s), is_passing=True)
                 )
@@ -138,7 +145,9 @@ class Reclaiming:
     def _carry_out(self, bindings: list[Binding], now_s: int) -> None:
         notices = {binding.key: self._book.notices[binding.key.text] for binding in bindings}
         self._placement.give_notice({key: (notice.deadline_s, WORDS[notice.cause]) for key, notice in notices.items()})
-        leaving, busy = set(), self._node.busy_slots()  # a slot lets its tasks finish first
+        # a slot lets its tasks finish first
+        leaving = set()
+        busy = self._node.busy_slots()
         for binding in sorted(bindings, key=lambda binding: binding.key):
             if binding.state != "superseded" and now_s >= notices[binding.key].deadline_s:
                 self._placement.reclaim(binding.key)

@@ -31,7 +31,10 @@ class TurnRequests:
     """Asks for turns, and passes the answers to the node's drain. ``own`` answers where this node gives the turns itself."""
 
     def __init__(self, node: CoreParts, own: Handler) -> None:
-        self._state, self._draining, self._local, self._own = node.state, node.work.draining, node.work.placement.local, own
+        self._state = node.state
+        self._draining = node.work.draining
+        self._local = node.work.placement.local
+        self._own = own
         self._judged_s: dict[ReplicaKey, float] = {}
         """When each replica had its last verdict, or began to wait."""
 
@@ -50,7 +53,8 @@ class TurnRequests:
         await asyncio.gather(*(self._ask(*asked, keys[:TURNS_MAX]) for asked, keys in questions.items()))
 
     def _judge_of(self, key: ReplicaKey) -> PeerId | None:
-        acting, ranking = self._state.acting, self._local.ranking
+        acting = self._state.acting
+        ranking = self._local.ranking
         home = acting.of(key.namespace_id, compatibility.DISRUPTION_BUDGETS)
         if home is not None or self._needs_home(key):
             return home

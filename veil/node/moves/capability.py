@@ -10,7 +10,9 @@ from veil.node.moves.asking import TurnRequests
 from veil.node.moves.judge import TurnJudge
 from veil.node.parts.capability import Capability, CoreParts
 
-ASK_S, STATUS_S, STATUS_REST_S = 1.0, 15.0, 1.0
+ASK_S = 1.0
+STATUS_S = 15.0
+STATUS_REST_S = 1.0
 
 
 class MovesCapability(Capability):
@@ -21,7 +23,8 @@ class MovesCapability(Capability):
         self._requests = TurnRequests(node, self._judge.serve)
 
     def loops(self) -> list[Periodic]:
-        statuses, kinds = self._judge.sync_statuses, (KIND, "Instance")
+        statuses = self._judge.sync_statuses
+        kinds = (KIND, "Instance")
         return [
             Periodic("turns to leave", self._requests.sync, ASK_S, needs_chain=True),
             Periodic("disruption budgets", statuses, STATUS_S, rest_s=STATUS_REST_S, needs_chain=True, woken_by_kinds=kinds),

@@ -44,8 +44,12 @@ class TurnJudge:
     """Answers draining nodes from the holders that this node's gate has admitted."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._placement, self._clock = node.state, node.work.placement, node.base.clock
-        self._store, self._holders, self._peer = node.state.store, node.state.reports.holders, node.base.identity.peer_id
+        self._state = node.state
+        self._placement = node.work.placement
+        self._clock = node.base.clock
+        self._store = node.state.store
+        self._holders = node.state.reports.holders
+        self._peer = node.base.identity.peer_id
         self._granted_s: dict[Leaf, float] = {}
         """When each turn was last given. It counts for a lease, and the holder's status says the rest."""
 
@@ -68,10 +72,12 @@ class TurnJudge:
 
     def _give_turns(self, leaves: dict[ReplicaKey, Leaf], *, with_budgets: bool) -> dict[ReplicaKey, MoveVerdict]:
         namespace = max(self._state.view.names(key.object_id)[0] for key in leaves)
-        pods, budgets = self._pods(namespace), self._budgets(namespace) if with_budgets else []
+        pods = self._pods(namespace)
+        budgets = self._budgets(namespace) if with_budgets else []
         verdicts: dict[ReplicaKey, MoveVerdict] = {}
         for key in sorted(leaves.keys() & pods.keys()):
-            before, pods[key] = pods[key], replace(pods[key], is_leaving=True)
+            before = pods[key]
+            pods[key] = replace(pods[key], is_leaving=True)
             verdicts[key] = self._verdict(self._store.get("Workload", namespace, before.workload), key, pods, budgets)
             if verdicts[key] == "Granted":
                 self._granted_s[leaves[key]] = self._clock.monotonic_s()
@@ -113,10 +119,12 @@ class TurnJudge:
         return pods
 
     def _pods_of(self, workload: Obj) -> dict[ReplicaKey, CountedPod]:
-        desired, pods = desired_of(workload), {}
+        desired = desired_of(workload)
+        pods = {}
         places = self._holders.still_wanted(object_of(workload), desired.generation, desired.replicas)
         for instance in instances_of(self._store, object_of(workload)):
-            key, observed = replica_of(instance), observed_of(instance)
+            key = replica_of(instance)
+            observed = observed_of(instance)
             revision = revisions.of_instance(self._store, instance)
             template = (revision["spec"]["workload"] if revision else workload)["spec"].get("template") or {}
             is_running = key in places and observed.phase == RUNNING

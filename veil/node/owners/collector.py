@@ -81,7 +81,8 @@ class GarbageCollector:
         return not has_pods(owner, self._store) and not any(_blocks(dependent, uid) for dependent in by_owner.get(uid, ()))
 
     async def _follow_owners(self, obj: Obj, dependents: Dependents) -> None:
-        notes, namespace = notes_of(obj), obj["metadata"]["namespace"]
+        notes = notes_of(obj)
+        namespace = obj["metadata"]["namespace"]
         leaving: dict[str, str] = {}
         for uid, owner in notes.owners.items():
             if is_gone(owner, namespace, self._projection):

@@ -86,7 +86,8 @@ def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
     later_parts.absence = health.absence
     listeners = make_listeners(core, capabilities, health, words)
-    later_parts.channel, later_parts.api = upkeep.channel, listeners.api
+    later_parts.channel = upkeep.channel
+    later_parts.api = listeners.api
     return NodeParts(later_parts, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
 
 

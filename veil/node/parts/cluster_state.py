@@ -55,7 +55,9 @@ class ClusterState:
 
 def make_cluster_state(base: Foundation, later_parts: LaterParts) -> ClusterState:
     """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
-    settings, directory, chain = base.settings, base.settings.directory, base.chain
+    settings = base.settings
+    directory = base.settings.directory
+    chain = base.chain
     announced = [parse_place(address).host for address in base.announce]
     is_local = is_dev_chain(chain.cluster, chain.registry) or any(map(is_dev_machine, announced))
     access_log = AccessLog(directory / "access.log", base.clock)

@@ -51,8 +51,12 @@ def make_health(
     capabilities: Sequence[Capability],
 ) -> Health:
     """Makes the parts. The checks read the other parts, and change none. Raises ValueError if two conditions have one type."""
-    chain, peer, epochs, hosting = base.chain, base.identity.peer_id, keys.epochs, work.hosting
-    funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
+    chain = base.chain
+    peer = base.identity.peer_id
+    epochs = keys.epochs
+    hosting = work.hosting
+    funds = Funds(chain.endpoints, chain.operator, base.clock)
+    disk = DiskCheck(base.journal, base.settings.directory)
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.check_registration(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.error or state.follower.problem),

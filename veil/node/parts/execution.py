@@ -106,7 +106,8 @@ def _placement(
     reserve: SecretReserve,
     exposure: Exposure,
 ) -> PlacementService:
-    settings, preset = base.settings, PRESETS[base.settings.preset]
+    settings = base.settings
+    preset = PRESETS[base.settings.preset]
     allowed_owners = _allowed_owners(base)
 
     def accepts(workload: ObjectId) -> bool:

@@ -32,7 +32,9 @@ class KeyEpochs:
 
 def make_key_epochs(base: Foundation, state: ClusterState, later_parts: LaterParts) -> KeyEpochs:
     """Makes the parts; no epoch is loaded until its loop runs."""
-    settings, journal, projection = base.settings, base.journal, state.projection
+    settings = base.settings
+    journal = base.journal
+    projection = state.projection
     claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)
     blobs = BlobStore(settings.directory / "blobs")
     loader = EpochLoader(

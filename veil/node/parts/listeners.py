@@ -32,8 +32,13 @@ class Listeners:
 
 def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: Health, words: Callable[[], Obj]) -> Listeners:
     """Makes the servers, which do not listen yet. ``words`` returns what reasons mean, for the console."""
-    base, state, protocols, upkeep = core.base, core.state, core.protocols, core.upkeep
-    settings, directory, chain = base.settings, base.settings.directory, base.chain
+    base = core.base
+    state = core.state
+    protocols = core.protocols
+    upkeep = core.upkeep
+    settings = base.settings
+    directory = base.settings.directory
+    chain = base.chain
     pids = partial(_pids, state, core.keys, upkeep)
     sources = ApiSources(
         store=state.store,

@@ -93,14 +93,17 @@ class MachineHosting:
     def __init__(
         self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, later_parts: LaterParts
     ) -> None:
-        settings, directory = base.settings, base.settings.directory
-        self._base, self._runtime = base, runtime
+        settings = base.settings
+        directory = base.settings.directory
+        self._base = base
+        self._runtime = runtime
         self._pressures = pressure.Pressures(runtime, base.clock)
         self._gpus = gpus.Gpus(
             runtime, partial(find_gpus, settings.cdi_dirs), promised=self._promised_gpus, share=lambda: base.lending.share
         )
         self._own_use = own_use.OwnUse(daemon_socket(settings))
-        self._limits, self._owns = LimitReadings(), state.viewpoint.owns
+        self._limits = LimitReadings()
+        self._owns = state.viewpoint.owns
         self._guest_book = state.guests.book
         self._limited_for: tuple[Figures | None, bool] | None = None
         self._claims = DataDirectories(directory / CLAIMS, base.clock)
@@ -159,7 +162,8 @@ class MachineHosting:
         return disk_in_use_bytes(self._base.settings.directory) - self.agent.disk_within_requests_bytes - lent_bytes
 
     def _guest_disk(self) -> guest_disk.GuestDisk:
-        settings, lending = self._base.settings, self._base.lending
+        settings = self._base.settings
+        lending = self._base.lending
         obstacle = obstacle_in(self._runtime, settings.containerd_snapshotter)
         guests = guest_disk.GuestDisk(
             settings.directory, lambda: lending.share, obstacle=obstacle, owns=self._owns, notice_s=lambda: lending.terms.notice_s
@@ -224,7 +228,8 @@ class MachineHosting:
         await asyncio.to_thread(self._claims.sync, kept.besides(self.agent.warnings.claims()))
 
     def conditions(self) -> list[Condition]:
-        pressures, warnings = self._pressures, self.agent.warnings
+        pressures = self._pressures
+        warnings = self.agent.warnings
         images = ImagesGiven(warnings, registries_of(self._base.settings), self._base.clock)
         return [
             Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.check_pressure(pressures, Pressure.DISK)),
@@ -281,8 +286,10 @@ class MachineHosting:
             await self._leave_room(self._runtime)
 
     async def _leave_room(self, runtime: ContainerdRuntime) -> list[str]:
-        share, notice = self._limited_for = self._share_and_notice()
-        own_bytes, promised_milli = self._own_use.memory_bytes, self.capacity.promised_cpu_milli
+        self._limited_for = self._share_and_notice()
+        share, notice = self._limited_for
+        own_bytes = self._own_use.memory_bytes
+        promised_milli = self.capacity.promised_cpu_milli
         return await leave_room(self._base.settings, runtime, own_bytes, promised_milli, share, notice=notice)
 
     def _share_and_notice(self) -> tuple[Figures | None, bool]:

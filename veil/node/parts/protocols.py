@@ -44,8 +44,13 @@ class PeerProtocols:
 
 def make_protocols(base: Foundation, state: ClusterState, work: Execution, later_parts: LaterParts) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
-    identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
-    note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
+    identity = base.identity
+    mesh = state.mesh
+    access = state.view.access
+    placement = work.placement
+    agent = work.hosting.agent
+    note = partial(_note_session, state)
+    present = PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
     placement.set_details(present.details)
     return PeerProtocols(
         down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),

@@ -24,7 +24,8 @@ class Traffic:
 
 def make_traffic(base: Foundation, state: ClusterState, work: Execution) -> Traffic:
     """Makes the parts."""
-    clock, carrier = base.clock, work.hosting.services
+    clock = base.clock
+    carrier = work.hosting.services
     member = LocalMember(base.identity, base.chain.cluster, state.mesh, state.projection, clock)
     reachability = Reachability(
         state.mesh, state.projection, clock, port=lambda: carrier.port if carrier is not None else 0, local=state.is_local

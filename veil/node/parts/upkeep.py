@@ -60,8 +60,12 @@ class Upkeep:
 
 def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, later_parts: LaterParts) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
-    settings, directory = base.settings, base.settings.directory
-    mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
+    settings = base.settings
+    directory = base.settings.directory
+    mesh = state.mesh
+    projection = state.projection
+    store = state.store
+    acting = state.acting
     channel = ChannelSwitch(
         directory=directory,
         chain=base.chain,

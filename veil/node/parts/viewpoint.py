@@ -75,5 +75,6 @@ class Viewpoint:
 
     def entrances_of(self, namespace: str) -> list[PeerId]:
         """Returns the namespace's home nodes that its owner operates."""
-        space_id, access = namespace_id(namespace), self.view.access
+        space_id = namespace_id(namespace)
+        access = self.view.access
         return [peer for peer in access.homes(space_id) if access.is_own(peer, space_id)]

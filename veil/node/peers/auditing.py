@@ -127,7 +127,8 @@ class Auditing:
         try:
             batch = decode(await self._mesh.get(row.data, deadline_s=ASK_DEADLINE_S), LeafBatch)
         except VeilError as error:
-            batch, gaps["batch"] = None, error.message
+            batch = None
+            gaps["batch"] = error.message
         if index is None and leaf and batch is not None:
             index = _index_of(leaf, row, batch)
         if index is None and row.count > 1:
@@ -241,13 +242,15 @@ class Auditing:
     def _own_answer(self, leaf: Digest, gaps: dict[str, str]) -> AuditAnswer:
         """Returns this node's records of the leaf. A damaged file counts as missing, and is noted in ``gaps``."""
         try:
-            bound, signed = self._own_bound(leaf), self._transcripts.find_signed(leaf)
+            bound = self._own_bound(leaf)
+            signed = self._transcripts.find_signed(leaf)
             if bound is not None and (takeover := self._transcripts.find_takeover(RoundId(bound.leaf.round))) is not None:
                 return TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
         except VeilError as error:
             log.error("%s", error.message)
             gaps["bound"] = error.message
-            bound = signed = None
+            bound = None
+            signed = None
         decision = bound or signed  # another node may have appended what this one decided
         transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps) if decision is not None else None
         return answer_with(bound, transcript, signed)
@@ -312,7 +315,8 @@ class Auditing:
 
     def _may_show(self, bound: Bound) -> bool:
         """True if this node's users may learn which replica was placed. Every committee member still checks the placement."""
-        own, winner = self._local.peer, PeerId(bound.leaf.peer)
+        own = self._local.peer
+        winner = PeerId(bound.leaf.peer)
         is_host = own == winner or self._access.are_siblings(own, winner)
         return is_host or self._local.view.shows_replicas(own, ObjectId(bound.leaf.object_id))
 

@@ -151,7 +151,8 @@ class Calling:
 
         The token stays for a while, so that a waiting node need not begin again.
         """
-        port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
+        port = self._carrier.port if self._carrier is not None else 0
+        now_s = self._clock.now_s()
         if port in (0, DIALS_OUT):
             return ()
         tokens = self._tokens.setdefault(seeker, BoundedDict(TOKENS_MAX))

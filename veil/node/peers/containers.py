@@ -53,7 +53,8 @@ class MeshContainers:
 
     async def sync(self) -> None:
         """Asks each winner for up to REPLICAS_MAX replicas. The next call asks for the rest."""
-        now_s, begun = self._clock.monotonic_s(), self._reports.started_replicas()
+        now_s = self._clock.monotonic_s()
+        begun = self._reports.started_replicas()
         self._asked = {key: asked for key, asked in self._asked.items() if key in begun}
         due: dict[PeerId, dict[ReplicaKey, InstanceStatus]] = {}
         for key, (peer, status) in begun.items():

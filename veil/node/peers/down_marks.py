@@ -125,7 +125,8 @@ class DownMarks:
 
     def _refusal_reason(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> str:
         """Returns why this node does not sign that ``peer`` is dead; empty if it does sign."""
-        row, death = members.get(peer), self._deaths.get(peer)
+        row = members.get(peer)
+        death = self._deaths.get(peer)
         if row is None:
             return "NotMember"
         if row.down_incarnation is not None:
@@ -142,7 +143,9 @@ class DownMarks:
 
     def _is_due(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> bool:
         """True if it is this node's turn to mark ``peer``: each live member ranked before it has had one lease to do so."""
-        death, now_s, lease_s = self._deaths[peer], self._local.now(), self._local.settings.lease_s
+        death = self._deaths[peer]
+        now_s = self._local.now()
+        lease_s = self._local.settings.lease_s
         if now_s < death.ask_s or self._refusal_reason(peer, members):
             return False
         turn = list(self._rank_signers(peer, members)).index(self._local.peer)
@@ -150,17 +153,20 @@ class DownMarks:
 
     def _rank_signers(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> Iterator[PeerId]:
         """Yields the members that may collect and sign, in the order of the shard that ``peer`` hashes to, newcomers last."""
-        ranking, alive = self._local.ranking, self._live_members(members)
+        ranking = self._local.ranking
+        alive = self._live_members(members)
         order = ranking.ranks(shard_of(ObjectId(peer)), ranking.term())
         yield from (signer for signer in order if signer in alive)
         yield from sorted(alive - set(order))
 
     async def _mark(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> None:
         """Tries once to mark ``peer`` down. After a failure, the next try is one lease later."""
-        death, name = self._deaths[peer], peer_id_text(peer)[-8:]
+        death = self._deaths[peer]
+        name = peer_id_text(peer)[-8:]
         death.ask_s = self._local.now() + self._local.settings.lease_s
         try:
-            incarnation, needed = await self._incarnation_to_sign(peer, death), await self._chain.down_signers()
+            incarnation = await self._incarnation_to_sign(peer, death)
+            needed = await self._chain.down_signers()
             signatures = {members[self._local.peer].organisation: await self._sign(peer, death, incarnation)}
             await self._collect_signatures(signatures, peer, incarnation, needed, members)
             if len(signatures) < needed:
@@ -226,7 +232,8 @@ class DownMarks:
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, MarkDownQuestion)
-        peer, members = PeerId(question.peer), self._track_deaths()
+        peer = PeerId(question.peer)
+        members = self._track_deaths()
         if sender not in members or self._local.peer not in members:
             return encode(MarkDownAnswer(signature=b"", reason="NotMember"))
         if reason := self._refusal_reason(peer, members):

@@ -115,7 +115,8 @@ class MeshExecs:
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, InvalidInput, ContainerFailed, Unavailable.
         """
-        peer, key = await self._host_of(instance, OPEN), replica_of(instance)
+        peer = await self._host_of(instance, OPEN)
+        key = replica_of(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_exec(key, container, command, tty=tty)
         question = ExecOpen(
@@ -135,7 +136,8 @@ class MeshExecs:
 
         Raises NotFound while the Instance is placed nowhere, Forbidden, ContainerFailed, Unavailable.
         """
-        peer, key = await self._host_of(instance, PORT), replica_of(instance)
+        peer = await self._host_of(instance, PORT)
+        key = replica_of(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_port(key, port)
         question = PortOpen(
@@ -146,7 +148,8 @@ class MeshExecs:
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
         """Restarts the Instance. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
-        peer, key = await self._host_of(instance, RESTART), replica_of(instance)
+        peer = await self._host_of(instance, RESTART)
+        key = replica_of(instance)
         if peer == self._identity.peer_id:
             return self._sessions.restart(key, grace_s=grace_s)
         question = RestartOne(
@@ -161,7 +164,8 @@ class MeshExecs:
 
     async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
         """Has the Instance's holder start a further container. Raises as :meth:`open_exec` does."""
-        peer, key = await self._host_of(instance, EPHEMERAL), replica_of(instance)
+        peer = await self._host_of(instance, EPHEMERAL)
+        key = replica_of(instance)
         if peer == self._identity.peer_id:
             await self._sessions.add_ephemeral(key, container)
             return
@@ -174,7 +178,8 @@ class MeshExecs:
 
     async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
         """Attaches to an ephemeral container's program. Raises as :meth:`open_exec` does."""
-        peer, key = await self._host_of(instance, ATTACH), replica_of(instance)
+        peer = await self._host_of(instance, ATTACH)
+        key = replica_of(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.attach(key, container)
         question = AttachOpen(self._random.bytes(16), *key, container)
@@ -294,7 +299,8 @@ class MeshExecs:
         self._check(NEXT, name, served)
         if not done:
             return ExecOutput()
-        piece, served.reading = served.reading.result(), None
+        piece = served.reading.result()
+        served.reading = None
         if piece is None:
             code = await served.session.wait()
             self._forget(name)
@@ -343,7 +349,8 @@ def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Cal
         try:
             return encode(await serve(peer, payload))
         except VeilError as error:
-            message, hint = error.message[:ERROR_MAX_CHARS], error.hint[:ERROR_MAX_CHARS]
+            message = error.message[:ERROR_MAX_CHARS]
+            hint = error.hint[:ERROR_MAX_CHARS]
             return encode(ExecOutput(end=True, error=error.reason, message=message, hint=hint))
 
     return answer

@@ -126,7 +126,8 @@ class KnownNames:
             cache.changed_workloads.add(workload_id)
 
     def _on_store_event(self, event: WatchEvent) -> None:
-        kind, name = event.object["kind"], event.object["metadata"]["name"]
+        kind = event.object["kind"]
+        name = event.object["metadata"]["name"]
         cache = self._caches.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
         if cache is not None and cache.written is not None and (is_task(event.object) or not event.is_of_status):
             cache.written.add((kind, name))
@@ -138,10 +139,8 @@ class KnownNames:
     def _policies_on_chain(self, namespace: NamespaceId) -> set[ObjectId]:
         while self._changed_policies:
             policy_id = self._changed_policies.pop()
-            row, ids = (
-                self._projection.object(KINDS["NetworkPolicy"], policy_id),
-                self._chain_policies.setdefault(namespace_of(policy_id), set()),
-            )
+            row = self._projection.object(KINDS["NetworkPolicy"], policy_id)
+            ids = self._chain_policies.setdefault(namespace_of(policy_id), set())
             if row is not None and not row.deleting:
                 ids.add(policy_id)
             else:
@@ -198,13 +197,15 @@ class KnownNames:
 
     def patch(self, namespace: NamespaceId, known_digest: bytes) -> Patch:
         """Returns the patch that turns the answer with the digest ``known_digest`` into the present one."""
-        answer, recent = self.answer(namespace), self._caches[namespace].recent
+        answer = self.answer(namespace)
+        recent = self._caches[namespace].recent
         recent.advance(answer.shared_pieces, answer.shared_digest)
         return recent.patch(known_digest)
 
     def standby(self, namespace: NamespaceId) -> bytes:
         """Returns the namespace's StandbyNames."""
-        answer, cache = self.answer(namespace), self._caches[namespace]
+        answer = self.answer(namespace)
+        cache = self._caches[namespace]
         if cache.standby is None or cache.standby[0] is not answer:
             policies = decode(answer.policies, NamespacePolicies) if answer.policies else None
             names = StandbyNames(answer.services, tuple(sorted(cache.unready))[:SERVICES_MAX], policies)
@@ -224,7 +225,8 @@ class KnownNames:
         )
 
     def _workload(self, workload: Obj, backend: WorkloadPorts, unready: bool) -> ServiceWorkload:
-        ready, name = self.ready(object_of(workload), unready), public_name(workload)
+        ready = self.ready(object_of(workload), unready)
+        name = public_name(workload)
         fields = name, backend.targets[:SERVICE_PORTS_MAX], backend.udp_targets[:SERVICE_PORTS_MAX], ready
         if name != backend.workload:
             return AliasedWorkload(*fields, backend.hostname, backend.is_headless, backend.workload)
@@ -247,21 +249,27 @@ class KnownNames:
     def take_changed(self, namespace: NamespaceId) -> set[str]:
         """Returns the names of which something may be different since the last call."""
         cache = self._current_cache(namespace)
-        changed, cache.unshown = cache.unshown, set()
+        changed = cache.unshown
+        cache.unshown = set()
         return changed
 
     def _current_cache(self, namespace: NamespaceId) -> _NamespaceCache:
         cache = self._caches.get(namespace) or self._caches.setdefault(namespace, _NamespaceCache())
         if self._clock.monotonic_s() - cache.read_s >= LISTED_S:
-            written, cache.written = cache.written, None  # after an error, all objects are read
+            # after an error, all objects are read
+            written = cache.written
+            cache.written = None
             if written is None or not cache.name or ("Namespace", cache.name) in written:
                 objects = self._start_over(namespace, cache)
             else:
                 objects = self._read_written(cache.name, written)
             self._index_names(cache, cache.table.update(objects["Workload"], objects["Service"]))
             if (policies := self._read_policies(namespace, cache, objects)) != cache.policies:
-                cache.policies, cache.answer = policies, None
-            cache.read_s, cache.written, cache.changed_workloads = self._clock.monotonic_s(), set(), set()
+                cache.policies = policies
+                cache.answer = None
+            cache.read_s = self._clock.monotonic_s()
+            cache.written = set()
+            cache.changed_workloads = set()
         return cache
 
     def _read_written(self, namespace: str, written: set[tuple[str, str]]) -> _Changes:
@@ -275,7 +283,9 @@ class KnownNames:
         """Empties the tables, and returns all objects."""
         objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
         cache.name = next((str(obj["metadata"]["namespace"]) for by_name in objects.values() for obj in by_name.values()), "")
-        cache.table, cache.policy_table, cache.policy_ids = NameTable(), None, set()
+        cache.table = NameTable()
+        cache.policy_table = None
+        cache.policy_ids = set()
         self._index_names(cache, [*cache.workloads_of])
         return objects
 

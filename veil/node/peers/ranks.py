@@ -24,8 +24,10 @@ def ranks_of(spec: Obj) -> int:
 
 def early_names(behind: Iterable[tuple[str, str]], spec_of: Callable[[str], Obj]) -> dict[tuple[str, str], int]:
     """Returns how many ranks are named early, for each pair of a service and a workload ``behind`` it in one namespace."""
-    counts, left = {}, EARLY_NAMES_MAX
+    counts = {}
+    left = EARLY_NAMES_MAX
     for service, workload in behind:
-        counts[service, workload] = ranks = min(left, ranks_of(spec_of(workload)))
+        ranks = min(left, ranks_of(spec_of(workload)))
+        counts[service, workload] = ranks
         left -= ranks
     return counts

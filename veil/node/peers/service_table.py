@@ -94,7 +94,8 @@ class ServiceTable:
                 ((name, workload.name) for name in sorted(ranked) for workload in self._by_name[name].workloads), self._spec_of
             )
             self._due.update(name for (name, _), _ in ranks.items() ^ self._ranks.items())
-            self._ranked, self._ranks = ranked, ranks
+            self._ranked = ranked
+            self._ranks = ranks
 
     def _put(self, name: str, service: Service | None) -> None:
         self.peers.update(_peers_of(service))

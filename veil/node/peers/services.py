@@ -215,7 +215,8 @@ class ServiceDirectory:
         for obj in self._due_objects("Service"):
             full_name = _full_name(obj)
             own, others = _entrances_of(obj)
-            wanted, has_entrance = own | others, full_name in entrances
+            wanted = own | others
+            has_entrance = full_name in entrances
             is_open = has_entrance and bool(own) and own <= ports
             status: Obj = {"loadBalancer": {"ingress": hosts}} if is_open and hosts else {}
             conditions = {name_conditions.REACHABLE: self._reachable_condition(obj), name_conditions.ENTRANCE: None}
@@ -239,7 +240,8 @@ class ServiceDirectory:
 
         It marks a whole namespace if this node becomes or ceases to be its home, or if its home nodes fall silent or return.
         """
-        before, viewpoints = self._viewpoints, {}
+        before = self._viewpoints
+        viewpoints = {}
         for namespace in {namespace for kind in NAMED_KINDS for namespace in self._store.namespaces(kind)}:
             space_id = namespace_id(namespace)
             is_home = self._identity.peer_id in self._projection.namespace(space_id).homes
@@ -307,7 +309,8 @@ class ServiceDirectory:
         self._views[name] = view, expiry_s(self._clock.now_s())
         if view.names is None:
             return
-        namespace, names = namespace_id(name), with_replicas(view.names, name, view.replicas)
+        namespace = namespace_id(name)
+        names = with_replicas(view.names, name, view.replicas)
         policies = names.policies or (CLOSED if self._has_policies(namespace) else None)
         ticket = None if self._last_space(name).ticket else self._ticket(namespace, self._identity.peer_id)
         home_answer = _HomeAnswer.from_message(ServicesAnswer(services=names.services, policies=policies, ticket=None), ticket)
@@ -315,11 +318,13 @@ class ServiceDirectory:
 
     async def _ask_home_nodes(self, name: str) -> bool:
         """Stores the answer of the first home node that gives one. Returns False if none does."""
-        namespace, before = namespace_id(name), self._answers.get(name)
+        namespace = namespace_id(name)
+        before = self._answers.get(name)
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
             answer = self._names.answer(namespace)
-            ticket, runners = self._ticket(namespace, self._identity.peer_id), tuple(self._holders.runners_of(namespace))
+            ticket = self._ticket(namespace, self._identity.peer_id)
+            runners = tuple(self._holders.runners_of(namespace))
             self._answers[name] = _HomeAnswer(answer.services, ticket, answer.policies, runners=runners)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
@@ -399,7 +404,8 @@ class ServiceDirectory:
             runners = tuple(
                 PeerId(peer) for space in self._carrier.spaces if space.name == name for peer in space.blocks.values()
             )
-        numbers, me = self._projection.address_blocks(), self._identity.peer_id
+        numbers = self._projection.address_blocks()
+        me = self._identity.peer_id
         return {str(block_at(network, numbers[peer])): peer for peer in runners if peer in numbers and peer != me}
 
     def _last_space(self, name: str) -> Space:
@@ -411,13 +417,15 @@ class ServiceDirectory:
         if name in self._views:
             view, until_s = self._views[name]
             return view.holders, until_s
-        last, now_s = self._last_space(name), int(self._clock.now_s())
+        last = self._last_space(name)
+        now_s = int(self._clock.now_s())
         until_s = last.holders_until_s if name in self._silent else min(last.holders_until_s, now_s + RETURN_S)
         return (last.holders, until_s) if now_s <= until_s else ((), 0)
 
     def _space(self, name: str, blocks: dict[str, bytes]) -> Space:
         assert self._carrier is not None
-        namespace, home_answer = namespace_id(name), self._answers.get(name)
+        namespace = namespace_id(name)
+        home_answer = self._answers.get(name)
         ticket = (
             encode(home_answer.ticket)
             if home_answer is not None and home_answer.ticket is not None
@@ -451,7 +459,8 @@ class ServiceDirectory:
         question = decode(payload, ServicesQuestion)
         if not self._may_read(SERVICES, sender, question.namespace):
             return encoded_patch(None, None)
-        namespace, numbers = question.namespace, self._projection.address_blocks()
+        namespace = question.namespace
+        numbers = self._projection.address_blocks()
         blocks = tuple(sorted(numbers[peer] for peer in self._holders.runners_of(namespace) if peer in numbers))
         node = self._projection.members().get(sender)
         padded_bytes = SMALL_PADDED_BYTES if node is not None and node.is_small else PADDED_BYTES
@@ -461,7 +470,8 @@ class ServiceDirectory:
         question = decode(payload, ServicesQuestion)
         if not self._may_read(WHOLE_SERVICES, sender, question.namespace):
             return NOTHING
-        answer, ticket = self._names.answer(question.namespace), self._ticket(question.namespace, sender)
+        answer = self._names.answer(question.namespace)
+        ticket = self._ticket(question.namespace, sender)
         return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
 
     def _may_read(self, request: str, sender: PeerId, namespace: NamespaceId) -> bool:

@@ -42,7 +42,8 @@ def with_replicas(names: StandbyNames, namespace: str, replicas: Sequence[HeldRe
     def nodes(workload: str) -> tuple[bytes, ...]:
         return tuple(sorted({held.peer for held in by_workload[object_id(namespace, workload)]}))
 
-    services, unready = [], set(names.unready)
+    services = []
+    unready = set(names.unready)
     for service in names.services:
         backends = (replace(backend, ready=ready(backend.name, service.name in unready)) for backend in service.workloads)
         services.append(replace(service, workloads=tuple(backends)))

@@ -31,7 +31,8 @@ class HomeUplinks:
 
     async def attach(self, instance: Obj) -> Stream:
         """Returns the stream of the Instance's uplink. Raises Forbidden, NotFound, MeshUnavailable."""
-        key, me = replica_of(instance), self._member.identity
+        key = replica_of(instance)
+        me = self._member.identity
         if me.peer_id not in self._member.projection.namespace(key.namespace_id).homes:
             raise Forbidden("only a home node of the namespace attaches to an uplink", hint="ask one of its homePeers")
         peer = (await self._holders.require(instance)).peer

@@ -133,14 +133,16 @@ class Viewing:
     async def _ask(self, namespace: NamespaceId, homes: tuple[PeerId, ...]) -> None:
         """Shows the answer of the first home node that gives one. If none does, the last view stays."""
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
-        before, life = self._views.setdefault(namespace, _NamespaceView()), self._projection.life(namespace).name
+        before = self._views.setdefault(namespace, _NamespaceView())
+        life = self._projection.life(namespace).name
         for home in (home for home in homes if home in alive):
             try:
                 pages = await self._fetch_pages(namespace, home, before)
             except VeilError as error:
                 log.info("%s does not return the sealed objects that it can read: %s", peer_id_text(home)[-8:], error.message)
                 continue
-            now = self._views[namespace] = self._build_view(namespace, life, pages)
+            now = self._build_view(namespace, life, pages)
+            self._views[namespace] = now
             self._show(namespace, before, now)
             return
 
@@ -154,7 +156,8 @@ class Viewing:
             cached = before.pages.get(after)
             question = ViewQuestion(namespace=namespace, after=after, known=cached[0] if cached else b"")
             raw = await self._mesh.request(home, VIEW, encode(question), deadline_s=ASK_DEADLINE_S)
-            answer, digest = decode(raw, ViewAnswer), sha256(raw)
+            answer = decode(raw, ViewAnswer)
+            digest = sha256(raw)
             if answer.workloads is None and cached:
                 digest, answer = cached
             pages[after] = digest, answer
@@ -207,7 +210,10 @@ class Viewing:
         if self._mesh.peer_id not in self._access.homes(question.namespace):
             raise Forbidden("this node is not a home node of the namespace")
         self._access.check(VIEW, sender, question.namespace)
-        envelopes, page, size_bytes, more = self._workloads(question.namespace), [], 0, False
+        envelopes = self._workloads(question.namespace)
+        page = []
+        size_bytes = 0
+        more = False
         for workload_id in sorted(workload_id for workload_id in envelopes if workload_id > question.after):
             if more := size_bytes > PAGE_MAX_BYTES:
                 break

@@ -55,7 +55,8 @@ class MeshFailureDetails:
 
     async def sync(self) -> None:
         """Asks the winners of failing replicas, with one request to each winner."""
-        now_s, own = self._clock.monotonic_s(), self._identity.peer_id
+        now_s = self._clock.monotonic_s()
+        own = self._identity.peer_id
         troubled = {
             key: replica
             for key, replica in self._reports.failing_replicas().items()

@@ -57,7 +57,9 @@ class ClaimEndings:
             if not any(map(_has_program, users)):
                 await self._writer.release(claim)
             return
-        namespace, name, origin = claim["metadata"]["namespace"], claim["metadata"]["name"], origin_of(claim, ENDS_WITH)
+        namespace = claim["metadata"]["namespace"]
+        name = claim["metadata"]["name"]
+        origin = origin_of(claim, ENDS_WITH)
         assert origin is not None
         owner = address_at(namespace, name, origin)
         if self._is_given_up(owner, is_used=bool(users)) is not False:
@@ -80,7 +82,8 @@ class ClaimEndings:
         The chain decides, because the store may not show an object yet.
         """
         key = KINDS["Workload"], self._projection.names.id_of("Workload", owner.namespace, owner.owner)
-        row, deleted = self._projection.object(*key), self._projection.deleted().get(key)
+        row = self._projection.object(*key)
+        deleted = self._projection.deleted().get(key)
         if row is None or ((present := envelope_of(row)) is not None and present.uid != owner.uid):
             last = envelope_of(deleted) if deleted is not None else None
             return True if last is not None and last.uid == owner.uid else None

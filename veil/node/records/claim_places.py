@@ -65,7 +65,8 @@ class ClaimPlaces:
 
     async def sync(self) -> None:
         """Reconciles all workloads with data, and their claims. Each step reads what the one before has written."""
-        write, store = self._writer.write, self._store
+        write = self._writer.write
+        store = self._store
         await reconcile_each(
             [claim for workload in self._workloads() for claim in lacking_claims(workload, store)], write, for_what="the claim"
         )
@@ -135,7 +136,8 @@ class ClaimPlaces:
 
         Its node stops that program when it sees a claim without a node.
         """
-        place, runs = running_place(instance), observed_of(instance).phase == "Running"
+        place = running_place(instance)
+        runs = observed_of(instance).phase == "Running"
         return "" if runs and goes_by_claims(workload) and self._writer.finds_claims(place) else place
 
     def _with_claim_status(self, workload: Obj) -> Obj | None:
@@ -143,7 +145,8 @@ class ClaimPlaces:
 
         Nodes before 0.8.0 learn of a restore from the StatefulSet, so it repeats which of its claims are being restored.
         """
-        places, change = self._writer.places(workload), dict[str, object]()
+        places = self._writer.places(workload)
+        change = dict[str, object]()
         if places is not None and not same_places(places, places_of(workload)):
             change[PLACES] = list(places)
         if own_volumes(workload) and not unclaimed_directories(workload, self._store):

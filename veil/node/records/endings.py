@@ -84,7 +84,8 @@ class Endings:
 
     def _is_orphaned_run(self, workload: Obj) -> bool:
         """True if it is a run of a CronJob that the store lacks."""
-        metadata, run = metadata_of(workload), run_of(workload)
+        metadata = metadata_of(workload)
+        run = run_of(workload)
         cronjob = (metadata.get("labels") or {}).get(LABEL_CRONJOB, "")
         is_run = bool(cronjob) and run_name(cronjob, run.due_s) == run.name
         return is_run and self._store.find("CronJob", metadata["namespace"], cronjob) is None
@@ -92,7 +93,9 @@ class Endings:
     async def _reconcile(self, workload: Obj, instances: list[Obj]) -> None:
         if is_once(workload) and "deletionTimestamp" in workload["metadata"] and not finalizers_of(workload):
             return  # its end completes its deletion
-        desired, record, now_s = desired_of(workload), ended(workload), int(self._clock.now_s())
+        desired = desired_of(workload)
+        record = ended(workload)
+        now_s = int(self._clock.now_s())
         if record is None or not desired.is_over:
             if (reason := result(workload, instances)) and (reason != ALL_SUCCEEDED or self._is_counted(workload)):
                 await self._record(workload, WorkOutcome(desired.generation, desired.replicas, reason, now_s))

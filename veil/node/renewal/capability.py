@@ -27,7 +27,8 @@ class RenewalCapability(Capability):
     """Renews the keys, if the operator has given a standing consent."""
 
     def __init__(self, node: CoreParts) -> None:
-        base, projection = node.base, node.state.projection
+        base = node.base
+        projection = node.state.projection
         self._renewer = KeyRenewer(
             LocalMember(base.identity, projection.cluster, node.state.mesh, projection, base.clock),
             base.settings.directory,
@@ -57,7 +58,8 @@ class _ThisMachine:
         installed.check()
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
-        chain, level = self.node.base.chain, Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)
+        chain = self.node.base.chain
+        level = Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)
         wake = partial(ask_for_block, self.node.base.settings.directory)
         blocks = LaterBlocks(
             chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note, wake=wake

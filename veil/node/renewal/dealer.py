@@ -48,7 +48,8 @@ class OwnDealer:
     def advance(self, begun: BegunRenewal, statuses: CommitteeStatuses) -> ConditionVerdict:
         """Starts the dealer, waits, or records its outcome, and returns the state to show. Call it while the ceremony is open."""
         if self._task is not None and self._task.done():
-            task, self._task = self._task, None
+            task = self._task
+            self._task = None
             self._record_outcome(begun, task.result())
         elif absence := statuses.absence(begun.plan.dealers):
             return verdicts.waits(absence)
@@ -63,7 +64,8 @@ class OwnDealer:
     async def close(self) -> None:
         """Ends the process. The seeds stay, so that the ceremony can resume."""
         if self._task is not None:
-            task, self._task = self._task, None
+            task = self._task
+            self._task = None
             task.cancel()
             await asyncio.wait([task])
         self.hurry()

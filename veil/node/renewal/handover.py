@@ -56,7 +56,9 @@ class EpochHandover:
 
     async def activate(self, statuses: CommitteeStatuses, epoch_digest: bytes) -> ConditionVerdict:
         """Activates the published epoch once all its members are prepared, and workloads can be placed in it."""
-        projection, now_s, number = self._member.projection, self._member.clock.monotonic_s(), Epoch(statuses.plan.epoch)
+        projection = self._member.projection
+        now_s = self._member.clock.monotonic_s()
+        number = Epoch(statuses.plan.epoch)
         lack = statuses.lack(
             "NextKeysReady (`veil doctor` there)", lambda _, status: status.made == epoch_digest and status.is_prepared
         )
@@ -69,7 +71,8 @@ class EpochHandover:
             if members & projection.namespace(namespace_of(workload_id)).homes
         }
         if epoch_digest not in self._ready_s:
-            self._ready_s, self._awaited = {epoch_digest: now_s}, behind
+            self._ready_s = {epoch_digest: now_s}
+            self._awaited = behind
         self._awaited = self._awaited & behind
         waited_s = now_s - self._ready_s[epoch_digest]
         if waited_s < SETTLE_S + SETTLE_PER_NODE_S * len(projection.members()):
@@ -87,7 +90,8 @@ class EpochHandover:
     async def _write(
         self, epoch_digest: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]
     ) -> ConditionVerdict:
-        by_hand, now_s = f"a holder of KEY_ADMIN runs {command}", self._member.clock.monotonic_s()
+        by_hand = f"a holder of KEY_ADMIN runs {command}"
+        now_s = self._member.clock.monotonic_s()
         if not (writers := self._writes.writers()):
             return verdicts.needs_administrator(f"no node's account may {verb} it: {by_hand}")
         is_vote = self._member.projection.council() is not None

@@ -66,7 +66,8 @@ class RenewalLedger:
         return self._unusual_with(plan, grounds) <= UNUSUAL_MAX
 
     def begin(self, begun: BegunRenewal, grounds: RenewalGrounds) -> None:
-        unusual, now = self._unusual_with(begun.plan, grounds), int(self._clock.now_s())
+        unusual = self._unusual_with(begun.plan, grounds)
+        now = int(self._clock.now_s())
         counted = replace(self._record, unusual=unusual, organisations=grounds.organisations)
         self._save(replace(counted, followed=begun.plan.follows, begun_at=now, begun=begun))
 

@@ -58,7 +58,8 @@ def same_organisations(facts: PlanFacts) -> CommitteeSeats:
     The seat of a node that has left goes to its organisation's oldest other node, or lapses. That node's operator has to have
     confirmed it, because an administrator can register a node for any account.
     """
-    active, committee = facts.active, []
+    active = facts.active
+    committee = []
     others = (
         row for row in facts.members.values() if row.peer not in active.committee and row.confirmed_operator and not row.is_small
     )
@@ -111,14 +112,16 @@ def first_plan(wanted: KeyPlan, number: int, seats: CommitteeSeats) -> RenewalPl
 
 def next_plan(facts: PlanFacts, rule: SeatingRule = same_organisations) -> RenewalPlan:
     """Returns the plan, with the active epoch's parameters and sizes and this release's circuits. Raises NoPlan."""
-    active, seats = facts.active, rule(facts)
+    active = facts.active
+    seats = rule(facts)
     if not hands_over(active, seats.committee, facts.organisation_of):
         raise NoPlan(
             f"too few members of epoch {active.epoch} are left to consent to the next: the operators hold a ceremony, and each "
             "runs `veil key accept`"
         )
     choosing = [circuit for circuit in active.circuits if circuit.shape == "choose"]
-    dealers, runs = _dealers(facts, seats), max(RUNS_DEFAULT, active.runs if isinstance(active, JointKeyEpoch) else 0)
+    dealers = _dealers(facts, seats)
+    runs = max(RUNS_DEFAULT, active.runs if isinstance(active, JointKeyEpoch) else 0)
     _check_dealers(active, seats, dealers)
     return RenewalPlan(
         version=__version__,

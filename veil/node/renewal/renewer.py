@@ -62,7 +62,8 @@ class KeyRenewer:
         self._seats: tuple[PeerId, ...] = ()
         self._status = RenewalStatus(state="on")
         self._last_verdict = verdicts.not_due("this node has not read the chain yet")
-        self._verdict_since_s = self._next_s = 0.0
+        self._verdict_since_s = 0.0
+        self._next_s = 0.0
 
     @property
     def verdict(self) -> ConditionVerdict:
@@ -82,12 +83,15 @@ class KeyRenewer:
         """Does the next step, if there is one."""
         now_s = self._member.clock.monotonic_s()
         try:
-            consent, self._consent = self._consent, self._consents.standing()
-            seats, self._seats = self._seats, seats_in(self._member.projection) if self._seat.follows_members else ()
+            consent = self._consent
+            self._consent = self._consents.standing()
+            seats = self._seats
+            self._seats = seats_in(self._member.projection) if self._seat.follows_members else ()
             is_founding = bool(self._seats) and self._member.projection.active_epoch() is None
             if (consent, seats) == (self._consent, self._seats) and now_s < self._next_s and not is_founding:
                 return
-            begun, verdict = self._seat.ledger.begun, await self._step()
+            begun = self._seat.ledger.begun
+            verdict = await self._step()
             if is_founding and begun != self._seat.ledger.begun:
                 verdict = await self._step()
         except NoPlan as error:
@@ -98,7 +102,8 @@ class KeyRenewer:
         except OSError as error:
             verdict = verdicts.waits(f"{error.filename or 'the directory of this node'}: {error.strerror}")
         if verdict != self._last_verdict:
-            self._last_verdict, self._verdict_since_s = verdict, now_s
+            self._last_verdict = verdict
+            self._verdict_since_s = now_s
             if self._consent is not None:
                 log.info("renewal of the keys: %s", verdict.message or "not due")
         self._next_s = now_s if self.verdict.reason == "RenewalUnderWay" else now_s + IDLE_S
@@ -108,14 +113,16 @@ class KeyRenewer:
         await self._seat.dealer.close()
 
     async def _step(self) -> ConditionVerdict:
-        seat, projection = self._seat, self._member.projection
+        seat = self._seat
+        projection = self._member.projection
         if self._consent is None:
             self._status = RenewalStatus(state="off")
             await self.close()
             return verdicts.OFF
         if seat.ledger.follow(self._consent):
             seat.dealer.hurry()
-        keys, terms = self._keys(), self._consents.membership() if self._seats else None
+        keys = self._keys()
+        terms = self._consents.membership() if self._seats else None
         active = projection.active_epoch()
         if active is None and terms:
             return await self._make_first(terms)
@@ -137,12 +144,14 @@ class KeyRenewer:
                 f"the first keys wait for {terms.founders} organisations, and the cluster has {len(self._seats)}: invite the "
                 f"next{fewer}"
             )
-        number, seats = next_number(self._member.projection, None), oldest_organisations(self._seats)
+        number = next_number(self._member.projection, None)
+        seats = oldest_organisations(self._seats)
         wanted = _key_plan(terms.plan).for_cluster(least_version_in(self._member.projection.policy()))
         return await self._follow_plan(await self._kept_plan(b"") or first_plan(wanted, number, seats), None)
 
     async def _follow_plan(self, plan: RenewalPlan, keys: OwnKeys | None) -> ConditionVerdict:
-        seat, projection = self._seat, self._member.projection
+        seat = self._seat
+        projection = self._member.projection
         if obstacle := await self._settle(plan):
             return obstacle
         self._status = self._own_status(plan, keys)
@@ -179,7 +188,8 @@ class KeyRenewer:
 
         That is so while the epoch has all its members, and is published or votes for it may be on their way.
         """
-        projection, begun = self._member.projection, self._seat.ledger.begun
+        projection = self._member.projection
+        begun = self._seat.ledger.begun
         if not (begun and begun.made and begun.plan.follows == follows and self._are_members(begun.plan.committee)):
             return None
         if prepared := projection.next_epoch():
@@ -187,7 +197,8 @@ class KeyRenewer:
         return begun.plan if await self._awaits_votes(begun) else None
 
     async def _awaits_votes(self, begun: BegunRenewal) -> bool:
-        projection, plan = self._member.projection, begun.plan
+        projection = self._member.projection
+        plan = begun.plan
         if not self._seats or plan.epoch != next_number(projection, None):
             return False
         return not (await ask_committee(self._member.mesh, projection, plan, self._status)).is_abandoned
@@ -223,7 +234,8 @@ class KeyRenewer:
         )
 
     async def _renew(self, statuses: CommitteeStatuses) -> ConditionVerdict:
-        begun, prepared = self._seat.ledger.begun, self._member.projection.next_epoch()
+        begun = self._seat.ledger.begun
+        prepared = self._member.projection.next_epoch()
         if begun and not begun.made:
             return await self._seat.make(begun, statuses)
         made = begun.made if begun else statuses.agreed_digest()

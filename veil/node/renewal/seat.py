@@ -65,7 +65,8 @@ class OwnSeat:
         """Makes the report, and binds this member to the ceremony once all have one."""
         records = self._member.projection.organisations() if self.follows_members else ()
         organisations = tuple(row.joined for row in records if row.has_vote)
-        plan, grounds = statuses.plan, RenewalGrounds(statuses.is_worn(self._peer), organisations)
+        plan = statuses.plan
+        grounds = RenewalGrounds(statuses.is_worn(self._peer), organisations)
         if refusal := self._refusal(plan, grounds):
             return verdicts.stopped(refusal)
         if lack := statuses.absence(plan.committee) or older_nodes(self._member):

@@ -24,7 +24,8 @@ async def planned_epoch(member: LocalMember, plan: RenewalPlan, made: bytes) -> 
 
 def older_nodes(member: LocalMember) -> str:
     """Says which nodes might drop out of placement with a renewed epoch; empty if none."""
-    feature, projection = compatibility.KEY_RENEWAL, member.projection
+    feature = compatibility.KEY_RENEWAL
+    projection = member.projection
     if feature.is_in(least_version_in(projection.policy())):
         return ""
     up_to_date = {member.identity.peer_id, *(other.peer for other in member.mesh.members() if knows(feature, other.metadata))}

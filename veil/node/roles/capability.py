@@ -28,7 +28,8 @@ class RolesCapability(Capability):
     """
 
     def __init__(self, node: CoreParts) -> None:
-        base, state = node.base, node.state
+        base = node.base
+        state = node.state
         self._node = node
         self._organisation = OwnOrganisation(
             state.projection,
@@ -74,7 +75,9 @@ class RolesCapability(Capability):
             self._opened[1].book.namespaces_changed()
 
     def _sharing(self) -> RoleSharing:
-        base, state, organisation = self._node.base, self._node.state, self._organisation
+        base = self._node.base
+        state = self._node.state
+        organisation = self._organisation
         if self._opened is None or self._opened[0] != organisation.id():
             book = RoleBook(base.settings.directory / "roles" / organisation.id(), state.store, organisation.life_of, base.clock)
             wake = partial(self._node.later_parts.wake, LOOP)

@@ -43,7 +43,8 @@ class OwnOrganisation:
 
     def other_nodes(self) -> set[PeerId]:
         """Returns the organisation's other nodes."""
-        own, members = self.id(), self._projection.members().values()
+        own = self.id()
+        members = self._projection.members().values()
         peers = {node.peer for node in members if node.confirmed_operator and self._access.common_account(node.operator) == own}
         return peers - {self._peer}
 
@@ -77,11 +78,9 @@ class OwnOrganisation:
         return f'the registry gives this node no right to {content} in the namespace "{namespace}"'
 
     def _write_refusal(self, action: ApiAction) -> str:
-        space_id, row, is_itself = (
-            namespace_id(action.namespace),
-            self._namespace(action.namespace),
-            action.resource == "namespaces",
-        )
+        space_id = namespace_id(action.namespace)
+        row = self._namespace(action.namespace)
+        is_itself = action.resource == "namespaces"
         if row is None:
             return "" if is_itself else f'there is no namespace "{action.namespace}"'
         needed = Right.EDIT if action.resource == "gitsources" else Right.WRITE

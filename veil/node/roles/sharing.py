@@ -56,7 +56,8 @@ class RoleSharing:
 
     async def sync(self) -> None:
         """Asks the nodes that have news, have not heard of ours, or were not asked for long."""
-        now_s, members = self._clock.monotonic_s(), self._mesh.members()
+        now_s = self._clock.monotonic_s()
+        members = self._mesh.members()
         self._began_s = min(self._began_s, now_s)
         self.book.forget_ended()
         others = self._others()
@@ -82,7 +83,9 @@ class RoleSharing:
 
     async def _fetch(self, peer: PeerId) -> bool:
         """Fetches the roles that ``peer`` has and this node lacks. True if nothing is left to fetch."""
-        count, received, is_whole = self.book.write_count, list[bytes](), True
+        count = self.book.write_count
+        received = list[bytes]()
+        is_whole = True
         for _ in range(SCOPES_PER_PASS_MAX):
             question = RolesQuestion(
                 known=(*self.book.scopes(), *received), has_news=not received and self._announced.get(peer) != count
@@ -106,7 +109,8 @@ class RoleSharing:
         if sender not in self._others():
             return b""  # no fault: a new node can ask before this one has read of it
         question = decode(payload, RolesQuestion)
-        scopes, known = self.book.scopes(), set(question.known)
+        scopes = self.book.scopes()
+        known = set(question.known)
         if question.has_news and not known <= scopes.keys():
             self._due_s.pop(sender, None)
             self._wake()

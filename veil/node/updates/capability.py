@@ -12,7 +12,10 @@ from veil.node.updates.fetching import UpdateFetcher
 from veil.node.updates.giving import KeyGiver
 from veil.node.updates.keeper import DepositKeeper
 
-FETCH_S, DEPOSITS_S, DEPOSITS_REST_S, SWEEP_S = 1.0, 30.0, 1.0, 60.0
+FETCH_S = 1.0
+DEPOSITS_S = 30.0
+DEPOSITS_REST_S = 1.0
+SWEEP_S = 60.0
 KEYS_SWEEP_S = 600.0
 
 
@@ -20,15 +23,18 @@ class UpdatesCapability(Capability):
     """Gives keys to changed objects as a home node, keeps them as a committee member, and fetches them as a replica's holder."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._updated, self._keeper = node.work.updated_objects, DepositKeeper(node)
+        self._updated = node.work.updated_objects
+        self._keeper = DepositKeeper(node)
         self._handlers = dict(self._keeper.handlers)
         link = CommitteeLink(node.state.mesh, partial(standby_committee, node.work.placement.local), self._handlers)
-        self._giver, self._fetcher = KeyGiver(node, link), UpdateFetcher(node, link)
+        self._giver = KeyGiver(node, link)
+        self._fetcher = UpdateFetcher(node, link)
         self._handlers[OBJECT_KEYS] = self._giver.serve
         self._updated.patience_s = self._fetcher.patience_s
 
     def loops(self) -> list[Periodic]:
-        deposits, kinds = self._giver.sync_deposits, ("ConfigMap", "Secret")
+        deposits = self._giver.sync_deposits
+        kinds = ("ConfigMap", "Secret")
         return [
             Periodic("changed objects", self._fetcher.sync, FETCH_S),
             Periodic("deposits of keys", deposits, DEPOSITS_S, rest_s=DEPOSITS_REST_S, needs_chain=True, woken_by_kinds=kinds),

@@ -21,7 +21,8 @@ from veil.secrecy.placement.log.leaves import key_of
 
 log = logging.getLogger(__name__)
 
-HOME_PATIENCE_S, COMMITTEE_PATIENCE_S = 60.0, 30.0
+HOME_PATIENCE_S = 60.0
+COMMITTEE_PATIENCE_S = 30.0
 """How long a start waits for a value: a home node may be restarting, and a member may still hear the last holder."""
 
 RETRY_S = 15.0
@@ -32,7 +33,10 @@ class UpdateFetcher:
     """Has one task for each namespace that lacks a value, so that a slow home node delays no other tenant."""
 
     def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
-        self._node, self._state, self._updated, self._link = node, node.state, node.work.updated_objects, link
+        self._node = node
+        self._state = node.state
+        self._updated = node.work.updated_objects
+        self._link = link
         self._tasks: dict[NamespaceId, asyncio.Task[None]] = {}
 
     def patience_s(self, namespace: NamespaceId) -> float:

@@ -46,12 +46,17 @@ class KeyGiver:
     """Gives holders the keys to changed objects. It reads the template on this node, and does not trust the holder's copy."""
 
     def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
-        self._state, self._peer, self._clock, self._link = node.state, node.base.identity.peer_id, node.base.clock, link
+        self._state = node.state
+        self._peer = node.base.identity.peer_id
+        self._clock = node.base.clock
+        self._link = link
         self._deposited: dict[ObjectId, _WorkloadDeposits] = {}
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Answers an ObjectKeysQuestion; with no keys unless the sender holds a replica that is wanted and has not ended."""
-        report, state, keys = decode(payload, ObjectKeysQuestion).record.report, self._state, ObjectKeys()
+        report = decode(payload, ObjectKeysQuestion).record.report
+        state = self._state
+        keys = ObjectKeys()
         if not isinstance(report, Renew) or not state.follower.caught_up:
             return encode(keys)
         key = key_of(report.bound.leaf)
@@ -65,7 +70,8 @@ class KeyGiver:
 
     async def _keys_for(self, holder: Holder, workload: AnchoredWorkload) -> ObjectKeys:
         stored = find_stored(self._state.store, workload.envelope)
-        namespace, name = workload.envelope.namespace, stored["metadata"]["name"] if stored else workload.envelope.name
+        namespace = workload.envelope.namespace
+        name = stored["metadata"]["name"] if stored else workload.envelope.name
         revision = self._state.store.find(revisions.KIND, namespace, f"{name}-{holder.key.generation}")
         return await self._keys(namespace, revision["spec"]["workload"]["spec"]["template"], {}) if revision else ObjectKeys()
 
@@ -92,7 +98,8 @@ class KeyGiver:
                 body = await self._state.contents.template(workload.envelope)
                 spec = body.spec if body is not None else {}
                 keys = await self._keys(workload.envelope.namespace, spec.get("template") or {}, spec.get("objects") or {})
-                before, inputs = self._deposited.get(workload.object_id), (workload.generation, keys, committee)
+                before = self._deposited.get(workload.object_id)
+                inputs = (workload.generation, keys, committee)
                 if before is not None and before.inputs == inputs:
                     deposited[workload.object_id] = before
                 elif keys.keys:

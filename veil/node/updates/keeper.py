@@ -26,7 +26,9 @@ class DepositKeeper:
     """Serves home nodes and holders. Its own gate decides who is a holder."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._placement, self._folder = node.state, node.work.placement, node.base.settings.directory / FOLDER
+        self._state = node.state
+        self._placement = node.work.placement
+        self._folder = node.base.settings.directory / FOLDER
         self._writing = asyncio.Lock()
         self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._store_deposit, STANDBY_KEYS: self._answer}
 
@@ -60,7 +62,8 @@ class DepositKeeper:
         return b""
 
     async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
-        record, view = decode(payload, ObjectKeysQuestion).record, self._state.view
+        record = decode(payload, ObjectKeysQuestion).record
+        view = self._state.view
         if not isinstance(record.report, Renew):
             return b""
         leaf = record.report.bound.leaf

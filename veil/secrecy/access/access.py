@@ -96,14 +96,16 @@ class Access:
 
     def writes(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if the registry would accept a Workload in the namespace from the operator of ``peer``."""
-        node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
+        node = self._projection.node(peer)
+        space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if node is None or space is None or (account := node.confirmed_operator) is None:
             return False
         return account in self.owners(namespace) or Right.WRITE in Right(self._projection.rights(namespace, space.owner, account))
 
     def knows_names(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if ``peer`` may have the key to the namespace's names: as a home node, or for an operator with any right there."""
-        node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
+        node = self._projection.node(peer)
+        space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if node is None or space is None or not node.is_member:
             return False
         if peer in self.homes(namespace) or (account := node.confirmed_operator) in self.owners(namespace):

@@ -81,7 +81,8 @@ class Authorizer:
 
     def check_grant(self, user: ApiUser | None, grant: Grant) -> None:
         """Raises NotFound for an unknown role, and Forbidden unless ``user`` could give it by creating a binding."""
-        role, bindings = RoleKey("ClusterRole", "", grant.role), "rolebindings" if grant.namespace else "clusterrolebindings"
+        role = RoleKey("ClusterRole", "", grant.role)
+        bindings = "rolebindings" if grant.namespace else "clusterrolebindings"
         self.check(user, ApiAction(verb="create", group=RBAC_GROUP, resource=bindings, namespace=grant.namespace))
         if self._rules_of(role) is None:
             raise _unknown(role)

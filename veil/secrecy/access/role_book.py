@@ -130,7 +130,9 @@ class RoleBook:
 
     def _hold(self, scope: RoleScope, objects: dict[RoleKey, Obj]) -> None:
         name = scope.namespace
-        self._digests[name], self._scopes[name], self._objects[name] = sha256(encode(scope)), scope, objects
+        self._digests[name] = sha256(encode(scope))
+        self._scopes[name] = scope
+        self._objects[name] = objects
         self._in_effect = None
 
     def _save(self, scope: RoleScope) -> None:
@@ -157,7 +159,8 @@ def _objects_in(scope: RoleScope) -> dict[RoleKey, Obj]:
     for record in (record for record in scope.records if record.content):
         key = RoleKey(record.kind, scope.namespace, record.name)
         try:
-            obj = objects[key] = marked(msgspec.json.decode(record.content, type=Obj), in_effect=True)
+            obj = marked(msgspec.json.decode(record.content, type=Obj), in_effect=True)
+            objects[key] = obj
             (rules_in if key.kind in ROLE_KINDS else binding_in)(obj)
             is_misplaced = RoleKey.of(obj) != key or key.kind.startswith("Cluster") == bool(key.namespace)
         except (msgspec.DecodeError, ValueError, KeyError, AttributeError, ManifestInvalid) as error:

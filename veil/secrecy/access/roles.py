@@ -74,7 +74,8 @@ def rules_in(role: Obj) -> tuple[RoleRule, ...]:
 
 def binding_in(obj: Obj) -> BoundRole:
     """Returns what a RoleBinding or ClusterRoleBinding says of users and groups. Raises ManifestInvalid."""
-    namespace, role = RoleKey.of(obj).namespace, _read(obj.get("roleRef"), _RoleRef, "roleRef")
+    namespace = RoleKey.of(obj).namespace
+    role = _read(obj.get("roleRef"), _RoleRef, "roleRef")
     subjects = _read(obj.get("subjects") or [], list[_Subject], "subjects")
     if role.kind == "Role" and not namespace:
         raise ManifestInvalid([FieldError("roleRef.kind", "a ClusterRoleBinding names a ClusterRole")])

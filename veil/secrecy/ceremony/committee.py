@@ -117,7 +117,9 @@ def read_committee(path: Path, cluster: ClusterId, known: Collection[PeerId]) ->
 def committee_of(located: Located, cluster: ClusterId, known: Collection[PeerId]) -> Committee:
     """Does what :func:`read_committee` does, for a document that is parsed already."""
     obj = validate(located, kinds=("Committee",))
-    errors, reports, seen = [], [], dict[PeerId, int]()
+    errors = []
+    reports = []
+    seen = dict[PeerId, int]()
     for index, member in enumerate(obj["spec"]["members"]):
         where = ("spec", "members", index)
         peer = parse_peer_id(member["peer"])

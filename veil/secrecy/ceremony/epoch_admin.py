@@ -70,7 +70,8 @@ def _with_demand_in(projection: Projection, epoch: Epoch, asking: Mapping[Object
 
 def left_behind(projection: Projection, epoch: Epoch) -> set[ObjectId]:
     """Returns the workloads that can be placed in the active epoch, and could not be in ``epoch``."""
-    active, asking = projection.active_epoch(), dict(_workloads_to_place(projection))
+    active = projection.active_epoch()
+    asking = dict(_workloads_to_place(projection))
     return _with_demand_in(projection, active.epoch, asking) - _with_demand_in(projection, epoch, asking) if active else set()
 
 

@@ -85,7 +85,8 @@ class SealingKeys:
 
     def _write(self, epoch: Epoch) -> PrivateKey:
         """Generates and stores a key. A crash leaves the whole key, or a draft whose key was never reported."""
-        key, draft = PrivateKey.generate(), self._folder / "draft"
+        key = PrivateKey.generate()
+        draft = self._folder / "draft"
         draft.unlink(missing_ok=True)
         with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
             self._give_to_node(draft)

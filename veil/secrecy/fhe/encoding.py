@@ -234,7 +234,8 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     def _fits(self, place: int, free: Figures, *, optimistic: bool) -> npt.NDArray[np.bool_]:
         """Says for each size of a resource whether every demand that is rounded up to it fits, or (``optimistic``) any."""
-        sizes, figure = self._sizes[place], self._figure(place, free)
+        sizes = self._sizes[place]
+        figure = self._figure(place, free)
         return np.append(True, sizes[:-1] < figure) if optimistic else np.asarray(sizes <= figure)
 
     def _best_fit(self, free: Figures) -> npt.NDArray[np.int64]:

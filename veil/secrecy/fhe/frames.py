@@ -30,7 +30,8 @@ def unpack(data: bytes) -> list[bytes]:
         (count,) = _COUNT.unpack_from(data)
         if count > PARTS_MAX:
             raise CiphertextInvalid(f"{count} parts in a frame, at most {PARTS_MAX} are allowed")
-        position, parts = _COUNT.size, []
+        position = _COUNT.size
+        parts = []
         for _ in range(count):
             (length,) = LENGTH.unpack_from(data, position)
             position += LENGTH.size

@@ -26,7 +26,8 @@ FINER_LEVELS = 6
 FINEST_LEVELS = LEFT_OVER_LEVELS * FINER_LEVELS
 """Level and finer level, taken as one number, have this many values."""
 
-REFERENCE_PART, DEMAND_TIMES = 0.5, 4.0
+REFERENCE_PART = 0.5
+DEMAND_TIMES = 4.0
 """Left-over capacity counts up to this fraction of the reference plus this many times the demand.
 
 Half or double of either figure packs about as well.

@@ -69,7 +69,8 @@ def join_secret(shares: Mapping[int, bytes]) -> bytes:
 
 def lagrange_at_zero(holder: int, holders: list[int], field: int) -> int:
     """Returns the weight of ``holder``'s share when exactly ``holders`` join."""
-    numerator = denominator = 1
+    numerator = 1
+    denominator = 1
     for other in holders:
         if other != holder:
             numerator = numerator * -other % field

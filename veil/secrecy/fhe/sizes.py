@@ -31,7 +31,8 @@ def round_sizes(name: str, maximum: int, count: int) -> tuple[int, ...]:
     of its ends' square roots (for disk, fourth roots). It uses integers only, so every machine makes the same list.
     """
     times = 2 if name == "disk_bytes" else 1
-    sizes, gaps = [0, maximum], [_gap(times, 0, maximum)]
+    sizes = [0, maximum]
+    gaps = [_gap(times, 0, maximum)]
     while len(sizes) < min(count, maximum + 1):
         _, low, high = heappop(gaps)
         size = _roundest(ROUND[name], times, low, high)
@@ -63,11 +64,14 @@ def _gap(times: int, low: int, high: int) -> tuple[int, int, int]:
 
 def _roundest(steps: tuple[int, ...], times: int, low: int, high: int) -> int:
     """Returns the roundest figure in the middle half of the gap. Among equally round ones, it is the nearest to the middle."""
-    near, far = _root(low, times), _root(high, times)
+    near = _root(low, times)
+    far = _root(high, times)
     first, middle, last = (_power((near * (4 - part) + far * part) // 4, times) for part in (1, 2, 3))
-    first, last = max(first, low + 1), min(last, high - 1)
+    first = max(first, low + 1)
+    last = min(last, high - 1)
     for step in reversed(steps):
-        below, above = middle // step * step, -(-middle // step) * step
+        below = middle // step * step
+        above = -(-middle // step) * step
         candidates = [figure for figure in (below, above) if first <= figure <= last]
         if candidates:
             return min(candidates, key=lambda figure: abs(figure - middle))

@@ -78,7 +78,8 @@ class ActingHome:
 
     def since_s(self, namespace: NamespaceId) -> float | None:
         """Returns when :meth:`sync` first saw the present acting node act, by the monotonic clock; None until it has."""
-        record, peer = self._seen.get(namespace), self.of(namespace)
+        record = self._seen.get(namespace)
+        peer = self.of(namespace)
         return record.since_s if record is not None and peer is not None and record.peer == peer else None
 
     def acts(self, name: str, needs: ReleaseFeature | None = None) -> bool:
@@ -95,7 +96,8 @@ class ActingHome:
 
     async def sync(self) -> None:
         """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
-        now_s, own_before = self._clock.monotonic_s(), self._own_namespaces()
+        now_s = self._clock.monotonic_s()
+        own_before = self._own_namespaces()
         self._note_unheard(now_s)
         acting = {
             namespace_of(row.object_id): self.of(namespace_of(row.object_id))

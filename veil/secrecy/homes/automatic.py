@@ -2,7 +2,8 @@
 
 from veil.base.types import Obj
 
-LABEL, AUTOMATIC = "veil.dev/homes", "automatic"
+LABEL = "veil.dev/homes"
+AUTOMATIC = "automatic"
 """Founding gives an organisation's namespace this label. It is removed when the owner changes the list of home nodes."""
 
 

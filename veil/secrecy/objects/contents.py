@@ -112,7 +112,8 @@ class Contents:
 
         It also works after the same owner has deleted the namespace and created it again.
         """
-        envelope, life = read_envelope(deleted.envelope), self._projection.life(deleted.object_id)
+        envelope = read_envelope(deleted.envelope)
+        life = self._projection.life(deleted.object_id)
         if not deleted.namespace_owner or life.before is None:
             return await self.template(envelope)
         part = await self.sealed_part(envelope, Digest(envelope.template))

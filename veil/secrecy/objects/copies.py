@@ -90,7 +90,8 @@ class Copies:
         """Asks members which of ``digests`` they keep, where too few copies are known. After a restart none are known."""
         states = self._peer_states()
         living = [peer for peer, state in states.items() if state is PeerState.ALIVE]
-        target_copies, alive = min(COPIES, len(states)), set(living)
+        target_copies = min(COPIES, len(states))
+        alive = set(living)
         to_check = [digest for digest in digests if len(self._holders.get(digest, set()) & alive) < target_copies]
         peers = self._homes_first(living, ())[:ASKED_MAX]
         for start in range(0, len(to_check), KEPT_MAX):
@@ -164,9 +165,12 @@ class Copies:
 
     async def _spread(self, digests: Sequence[Digest], peers: Sequence[PeerId], wanted: int) -> tuple[int, list[Unavailable]]:
         """Pushes until ``wanted`` of ``peers`` have accepted all contents. Returns how many did, and why others failed."""
-        waiting, accepted, failures = list(peers), 0, []
+        waiting = list(peers)
+        accepted = 0
+        failures = []
         while waiting and accepted < wanted:
-            batch, waiting = waiting[: wanted - accepted], waiting[wanted - accepted :]
+            batch = waiting[: wanted - accepted]
+            waiting = waiting[wanted - accepted :]
             for failure in await asyncio.gather(*(self._push(digests, peer) for peer in batch)):
                 accepted += failure is None
                 failures += [failure] if failure else []

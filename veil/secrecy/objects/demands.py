@@ -41,7 +41,8 @@ AT_ONCE = 16
 BATCH_WAIT_S = 1.0
 """How long a finished demand waits for the next one, so that they share a transaction."""
 
-DEMAND, WORKLOAD = KINDS["Demand"], KINDS["Workload"]
+DEMAND = KINDS["Demand"]
+WORKLOAD = KINDS["Workload"]
 
 
 class Demands:
@@ -126,7 +127,8 @@ class Demands:
         orphaned.
         """
         rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_orphan(row)]
-        earlier_orphans, self._orphans = self._orphans, {(row.object_id, row.generation) for row in rows}
+        earlier_orphans = self._orphans
+        self._orphans = {(row.object_id, row.generation) for row in rows}
         removed_count = 0
         for row in rows:
             if (row.object_id, row.generation) in earlier_orphans:
@@ -162,7 +164,8 @@ class Demands:
         missing = [
             (row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has_demand(row, keys)
         ]
-        slots, finished = asyncio.Semaphore(AT_ONCE), asyncio.Queue[_NewDemand | None]()  # noqa: TID251 - only this call fills it
+        slots = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only this call fills it
+        finished = asyncio.Queue[_NewDemand | None]()
 
         async def make(row: ObjectRow, keys: EpochKeys) -> None:
             demand = None
@@ -181,7 +184,8 @@ class Demands:
 
     def _has_demand(self, row: ObjectRow, keys: EpochKeys) -> bool:
         """True if the chain has the demand of the workload's present resources."""
-        envelope, existing = envelope_of(row), self.find(row.object_id, keys.epoch)
+        envelope = envelope_of(row)
+        existing = self.find(row.object_id, keys.epoch)
         return envelope is not None and existing is not None and existing.resources == envelope.resources
 
     async def _anchor_together(
@@ -191,7 +195,8 @@ class Demands:
 
         Demands that are sent together share a transaction, so each waits up to BATCH_WAIT_S for the next.
         """
-        tasks, ready = [], list[_NewDemand]()
+        tasks = []
+        ready = list[_NewDemand]()
         while remaining:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(BATCH_WAIT_S if ready else None):

@@ -113,7 +113,8 @@ class Enveloping:
             peers = [row.peer for row in self._projection.nodes() if row.proven]
             steering = replace(steering, places=tuple(_expand_place(place, peers) for place in steering.places))
         if before is not None:
-            envelope, steering = replace(envelope, unknown=before.unknown), replace(steering, unknown=before.steering.unknown)
+            envelope = replace(envelope, unknown=before.unknown)
+            steering = replace(steering, unknown=before.steering.unknown)
         envelope = replace(envelope, steering=steering)
         annex = await fetch_annex(self._mesh, before) if before is not None else None
         if annex is not None and before is not None:

@@ -27,7 +27,8 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
     """
     metadata = dict((live or {}).get("metadata", {})) | {"name": row.name, "labels": dict(row.labels)}
     status = dict((live or {}).get("status", {}))
-    presence, state = read_presence(member.metadata) if member else None, member.state if member else None
+    presence = read_presence(member.metadata) if member else None
+    state = member.state if member else None
     reachable = (*_REACHABLE.get(state, ("False", "SwimDown")), f"SWIM: {state.value if state else 'unknown'}")
     observed = {"Reachable": reachable, "Eligible": _eligible_condition(row)}
     if presence is not None:

@@ -120,7 +120,8 @@ class ChainReader:
         self._nodes_as_of: tuple[object, ...] = ()
         self._agreed_sources: tuple[object, ...] = ()
         """The rows from which the shown key epochs and policy were made; empty while one of their contents is missing."""
-        self._revision = self._context_revision = -1
+        self._revision = -1
+        self._context_revision = -1
         self._lent_as_of = (0, 0, 0)
         self._look_again_s = 0.0
         self.incomplete = 0
@@ -140,7 +141,8 @@ class ChainReader:
 
         While the registry is unchanged, it updates only what SWIM says of nodes.
         """
-        now_s, revision = asyncio.get_running_loop().time(), self._projection.revision
+        now_s = asyncio.get_running_loop().time()
+        revision = self._projection.revision
         is_periodic = now_s >= self._look_again_s
         self._mark_dependents_due(is_periodic=is_periodic)
         with self._store.batch():
@@ -169,7 +171,8 @@ class ChainReader:
 
     def _stored_changed(self, event: WatchEvent) -> None:
         """Tracks the objects in the store, which other parts of the node also write and delete, ahead of the reader."""
-        kind, metadata = event.object["kind"], metadata_of(event.object)
+        kind = event.object["kind"]
+        metadata = metadata_of(event.object)
         if kind == "Namespace":
             self._lives_as_of = -1
         if not _is_local(event.object) and (event.type != "MODIFIED" or _is_local(event.before or {})):
@@ -191,7 +194,8 @@ class ChainReader:
         kinds = ("Namespace", CLAIM) if is_periodic or revision != self._context_revision else ()
         for kind in ANCHORED_KINDS if lent_as_of != self._lent_as_of else kinds:
             self._due |= {(row.kind, row.object_id): None for row in self._projection.objects(KINDS[kind])}
-        self._context_revision, self._lent_as_of = revision, lent_as_of
+        self._context_revision = revision
+        self._lent_as_of = lent_as_of
 
     def _find_visible(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
         """Returns an object's row and envelope; None if the API does not show it.
@@ -277,7 +281,8 @@ class ChainReader:
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """Returns a value that changes exactly when the shown object has to be made again."""
-        lent_count, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
+        lent_count = self._contents.lent_count(envelope)
+        missing_annex = self._projection.with_annex(envelope).annex
         is_held = envelope.kind == CLAIM and held_claim(self._projection, envelope.namespace, envelope.name) is not None
         key_state = lent_count, self._contents.may_be_home(envelope), self._name_key(envelope) is not None
         parties = row.owner, *self._owner_accounts(row), *self._homes(row)
@@ -301,7 +306,11 @@ class ChainReader:
 
         The sealed parts stay closed while the object's hidden name is unknown, so that no loop of a home node acts on it.
         """
-        body, resources, template, record, notes = None, None, None, None, None
+        body = None
+        resources = None
+        template = None
+        record = None
+        notes = None
         name, has_labels = await self._fetch_name(envelope)
         complete = has_labels
         try:
@@ -342,10 +351,12 @@ class ChainReader:
 
         Local fields are read only now, so that changes made during the fetch are kept.
         """
-        row, envelope = parts.row, parts.envelope
+        row = parts.row
+        envelope = parts.envelope
         if self._projection.object(row.kind, row.object_id) != row:
             return
-        stored, name = find_stored(self._store, envelope), parts.name.name if parts.name else envelope.name
+        stored = find_stored(self._store, envelope)
+        name = parts.name.name if parts.name else envelope.name
         live = stored if stored is not None and stored["metadata"]["name"] == name else None
         template = parts.template
         if not parts.complete and parts.record is None and "units" in ((live or {}).get("status") or {}):
@@ -399,7 +410,8 @@ class ChainReader:
         for name, row in rows.items():
             sources = (row, members.get(row.peer))
             if self._nodes.get(name) != sources:
-                live, own = self._store.find("Node", "", name), row.peer == self._mesh.peer_id
+                live = self._store.find("Node", "", name)
+                own = row.peer == self._mesh.peer_id
                 obj = node_object(*sources, live, own=own, cluster=self._projection.cluster)
                 self._set_creation_time(obj, live, NODE, row.peer)
                 self._store.put(obj)
@@ -413,7 +425,9 @@ class ChainReader:
 
     async def _sync_agreed(self) -> None:
         """Updates the key epochs and the policy. Their contents appear once another component of the node has fetched them."""
-        images, rows, phases = self._projection.images(), self._projection.epochs(), self._epoch_phases()
+        images = self._projection.images()
+        rows = self._projection.epochs()
+        phases = self._epoch_phases()
         policy = self._projection.policy()
         if (sources := (images, rows, policy)) == self._agreed_sources:
             return
@@ -430,7 +444,8 @@ class ChainReader:
         self._agreed_sources = sources if is_complete else ()
 
     def _epoch_phases(self) -> dict[int, str]:
-        active, upcoming = self._projection.active_epoch(), self._projection.next_epoch()
+        active = self._projection.active_epoch()
+        upcoming = self._projection.next_epoch()
         phases = {row.epoch: phase for row, phase in ((active, "Active"), (upcoming, "Next")) if row is not None}
         return {row.epoch: phases.get(row.epoch, "Later" if row.active else "Retired") for row in self._projection.epochs()}
 

@@ -85,7 +85,9 @@ class Replication:
         if (find_condition(live, CONDITION).get("status", "False") == "False") == complete:
             return
         message = "" if complete else "too few members keep copies of its parts: more copies are made when members return"
-        status, conditions, now = live.get("status") or {}, conditions_of(live), rfc3339(self._clock.now_s())
+        status = live.get("status") or {}
+        conditions = conditions_of(live)
+        now = rfc3339(self._clock.now_s())
         condition = new_condition(CONDITION, not complete, KEPT if complete else MISSING, message, before=conditions, now=now)
         others = [other for other in conditions if other["type"] != CONDITION]
         self._store.put({**live, "status": {**status, "conditions": [*others, condition]}})

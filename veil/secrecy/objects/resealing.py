@@ -99,7 +99,8 @@ class Resealing:
             await self._apply(Admitted.of({**live, "spec": {**live["spec"], "template": new_template}}), live)
 
     async def _reseal(self, row: ObjectRow) -> None:
-        envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
+        envelope = envelope_of(row)
+        homes = self._projection.namespace(namespace_of(row.object_id)).homes
         if envelope is None or self._mesh.peer_id not in homes:
             return
         digest = Digest(envelope.template)

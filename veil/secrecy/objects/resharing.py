@@ -77,7 +77,8 @@ async def reseal_as_winner(parts: SealedParts, keys: EpochKeys, binding: Binding
 
     ``binding`` is a replica of the workload's present template that runs here. Raises LimitExceeded.
     """
-    figures, key = decode(binding.resources, Resources), new_content_key()
+    figures = decode(binding.resources, Resources)
+    key = new_content_key()
     demand = await encrypt_demand(figures, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
     def seal(piece: Piece, plaintext: bytes, key: Secret) -> bytes:

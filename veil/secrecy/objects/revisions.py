@@ -15,8 +15,10 @@ REVISIONS_KEPT = 10
 
 def keep(store: ObjectStore, workload: Obj) -> None:
     """Stores the workload's present template as a Revision, unless that exists or this node cannot read the template."""
-    metadata, generation = metadata_of(workload), desired_of(workload).generation
-    name, namespace = f"{metadata['name']}-{generation}", metadata["namespace"]
+    metadata = metadata_of(workload)
+    generation = desired_of(workload).generation
+    name = f"{metadata['name']}-{generation}"
+    namespace = metadata["namespace"]
     existing = store.find(KIND, namespace, name)
     if "template" not in workload["spec"] or (existing and existing["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):
         return

@@ -92,7 +92,8 @@ async def seal_parts(
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
     """
-    key, figures = new_content_key(), write_resources(_for_candidates(parts), extensible=extensible)
+    key = new_content_key()
+    figures = write_resources(_for_candidates(parts), extensible=extensible)
     resources = encode(seal_piece(figures, "resources", parts.object_id, keys, homes, key))
     template = None
     if parts.template is not None:

@@ -141,7 +141,8 @@ def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[
     if was_reserved_only and written == reserved_in(template):
         written = {}
     data_bytes = sum(parse_bytes(volume["claim"]["size"]) for volume in template.get("volumes", ()) if "claim" in volume)
-    needs, wish = needs_of(template), gpus.wish_of(template)
+    needs = needs_of(template)
+    wish = gpus.wish_of(template)
     resources = Resources(containers=figures, written=written, needs=needs, gpu=wish, data_bytes=data_bytes)
     return deepcopy(with_resources(gpus.without_wish(template), {})), resources
 

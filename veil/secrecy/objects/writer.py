@@ -211,14 +211,16 @@ class ChainWriter:
         wanted = with_alias(wanted, name_key)
         if wanted.parts.alias not in ("", wanted.parts.name):
             self._projection.names.learn(wanted.parts.object_id, wanted.parts.name)
-        kind, (row, before) = KINDS[wanted.parts.kind], self._read_current(wanted.parts, live)
+        kind = KINDS[wanted.parts.kind]
+        (row, before) = self._read_current(wanted.parts, live)
         with before_sending(subject):
             if wanted.parts.kind == "Namespace" and self._chain.standstill:  # before copies wait for silent members
                 raise self._chain.standstill.refusal()
             self._enveloping.check(wanted, live)
             _lasting_outcome(wanted, live)
             wanted = await self._with_builds(wanted, live, before)
-            parts, spec = wanted.parts, wanted.spec
+            parts = wanted.parts
+            spec = wanted.spec
             self._announcing.announce_write(parts.object_id)
             homes = self._homes(parts.namespace)
             self.copies.receivers(homes)  # fails early if no member can keep a copy
@@ -287,7 +289,9 @@ class ChainWriter:
         readers: Homes,
     ) -> _EncodedObject:
         """Returns all that leaves this node for the generation after ``current``. It sends nothing."""
-        (row, before), parts, spec = current, wanted.parts, wanted.spec
+        (row, before) = current
+        parts = wanted.parts
+        spec = wanted.spec
         outcome = _lasting_outcome(wanted, live)
         body = _encode_body(parts.body)
         for_homes = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
@@ -349,7 +353,8 @@ class ChainWriter:
     async def _write_steering(self, live: Obj, noted: NotedEnvelope, *, insists: bool = False) -> Obj:
         """Anchors an envelope that differs only in notes and deletion, and stores the object without waiting for the reader."""
         parts = _parts_of(live)
-        (row, before), subject = self._read_current(parts, live), f"{parts.kind} {_full_name(parts.namespace, parts.name)}"
+        (row, before) = self._read_current(parts, live)
+        subject = f"{parts.kind} {_full_name(parts.namespace, parts.name)}"
         if row is None or noted.envelope == before:
             return live
         with before_sending(subject):
@@ -406,7 +411,8 @@ class ChainWriter:
 
         The pool has no template, and the API never shows it. Raises as :meth:`apply` does.
         """
-        keys, homes = self._keys(), self._homes(pool.namespace)
+        keys = self._keys()
+        homes = self._homes(pool.namespace)
         if keys is None:
             raise FheUnavailable("there is no active key epoch, so the resources cannot be sealed: nothing was sent")
         parts = ObjectParts(
@@ -487,8 +493,11 @@ class ChainWriter:
 
         With ``waits`` the object first gets a finalizer, and so stays until :meth:`release`.
         """
-        metadata, kind, row_id = metadata_of(obj), KINDS[obj["kind"]], object_of(obj)
-        name, namespace = metadata["name"], metadata.get("namespace", "")
+        metadata = metadata_of(obj)
+        kind = KINDS[obj["kind"]]
+        row_id = object_of(obj)
+        name = metadata["name"]
+        namespace = metadata.get("namespace", "")
         row = self._projection.object(kind, row_id)
         if row is None:
             raise NotFound(f"{obj['kind']} {_full_name(namespace, name)} is not on the chain", hint="it was deleted meanwhile")
@@ -518,7 +527,8 @@ class ChainWriter:
 
     async def release(self, obj: Obj) -> None:
         """Removes the finalizer of an object that is being deleted, see :class:`veil.api.ports.ObjectWriter`."""
-        kind, row_id = KINDS[obj["kind"]], object_of(obj)
+        kind = KINDS[obj["kind"]]
+        row_id = object_of(obj)
         row = self._projection.object(kind, row_id)
         if row is None or not row.deleting:
             return
@@ -536,7 +546,8 @@ class ChainWriter:
         try:
             await self._chain.set_node_status(peer, wanted)
         except Forbidden as error:
-            own, row = self._projection.node(self._identity.peer_id), self._projection.node(peer)
+            own = self._projection.node(self._identity.peer_id)
+            row = self._projection.node(peer)
             if own is None or row is None or row.operator == self._chain.operator:
                 raise
             raise Forbidden(
@@ -599,7 +610,8 @@ class ChainWriter:
         parts = wanted.parts
         if parts.resources is None:
             return wanted
-        public_body, is_trial = None if parts.template is not None else parts.body, parts.rules.get("trial", False)
+        public_body = None if parts.template is not None else parts.body
+        is_trial = parts.rules.get("trial", False)
         if before is None or live is None or not self._keeps_sealed_parts(wanted, live, before):
             template = wanted.spec["template"]
             if is_trial and parts.datasets:  # its template names no image, and sites check the original's
@@ -624,7 +636,8 @@ class ChainWriter:
         Key shares for the present epoch are added outside the generation (:mod:`veil.secrecy.objects.demands`), so scaling after
         a key rotation causes no rollout.
         """
-        parts, template = wanted.parts, wanted.spec["template"]
+        parts = wanted.parts
+        template = wanted.spec["template"]
         is_same = template == live["spec"].get("template")
         is_same = is_same and bool(before.template) == (parts.template is not None)
         are_withheld = "resources" in withheld_from(live)
@@ -642,11 +655,14 @@ class ChainWriter:
     ) -> Envelope:
         uid = before.uid if before else uuid.UUID(bytes=self._random.bytes(16), version=4).bytes
         digest = sha256(body) if body else b""
-        resources, template = Digest(before.resources if before else b""), Digest(before.template if before else b"")
+        resources = Digest(before.resources if before else b"")
+        template = Digest(before.template if before else b"")
         if isinstance(sealed, SealedForHomes):  # a node that cannot read the record leaves it as it is
-            resources, template = sha256(sealed.record) if sealed.record else resources, sha256(sealed.spec)
+            resources = sha256(sealed.record) if sealed.record else resources
+            template = sha256(sealed.spec)
         elif sealed is not None:
-            resources, template = sealed.resources_digest, sealed.template_digest
+            resources = sealed.resources_digest
+            template = sealed.template_digest
         datasets = dataset_digests(self._chain.cluster, parts.datasets)
         return make_envelope(parts, uid=uid, body=digest, resources=resources, template=template, datasets=datasets)
 
@@ -654,7 +670,8 @@ class ChainWriter:
         self, subject: str, wanted: Admitted, generation: Generation, sealed: SealedWorkload | None
     ) -> ObjectRow:
         """Waits until this node has read the generation, and the demand of ``sealed`` unless that is None."""
-        kind, row_id = KINDS[wanted.parts.kind], wanted.parts.object_id
+        kind = KINDS[wanted.parts.kind]
+        row_id = wanted.parts.object_id
 
         def is_visible() -> bool:
             row = self._projection.object(kind, row_id)
@@ -688,7 +705,8 @@ class ChainWriter:
         defaults |= {name: value for name, value in previous_spec.items() if name == UNLISTED}
         if self._hiding.hides(wanted.parts.name, wanted.spec):
             defaults[NAMES] = HIDDEN
-        body, labels = wanted.parts.body, wanted.parts.labels
+        body = wanted.parts.body
+        labels = wanted.parts.labels
         if live is not None and automatic.LABEL in (live["metadata"].get("labels") or {}):
             defaults["homePeers"] = [*map(peer_id_text, self._homes(wanted.parts.name))]
             if wanted.spec.get("homePeers", defaults["homePeers"]) != defaults["homePeers"]:

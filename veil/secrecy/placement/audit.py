@@ -191,7 +191,8 @@ def _check_log(case: _Case) -> Result:
 
 
 def _check_batch(case: _Case) -> Result | None:
-    row, batch = case.evidence.row, case.evidence.batch
+    row = case.evidence.row
+    batch = case.evidence.batch
     if batch is None:
         return _missing_result(case, "leaves", "batch", "no reachable node has the leaves of the append")
     is_same_append = (batch.shard, batch.sequence, len(batch.leaves)) == (row.shard, row.sequence, row.count)
@@ -219,7 +220,9 @@ def _check_contract(case: _Case) -> Result | None:
 
 
 def _check_leaf(case: _Case) -> Result | None:
-    row, batch, bound = case.evidence.row, case.evidence.batch, case.evidence.bound
+    row = case.evidence.row
+    batch = case.evidence.batch
+    bound = case.evidence.bound
     if batch is None or case.evidence.index >= len(batch.leaves):
         return None
     if bound is None:
@@ -245,7 +248,9 @@ def _check_takeover(case: _Case) -> Result | None:
 
     The earlier placement, which made the place, has an audit of its own.
     """
-    signed, leaf, local = case.evidence.takeover, case.leaf, case.local
+    signed = case.evidence.takeover
+    leaf = case.leaf
+    local = case.local
     if signed is None or leaf is None:
         return None
     source = (case.evidence.takeover_from,) if case.evidence.takeover_from else ()
@@ -255,7 +260,8 @@ def _check_takeover(case: _Case) -> Result | None:
         takeover, opened = takeovers.read_takeover(signed, local.cluster)
     except (SignatureInvalid, WireInvalid) as error:
         return Result("takeover", CheckState.LIE, f"the takeover is invalid: {error.message}", case.appended_by)
-    case.coordinator = coordinator = PeerId(signed.signer)
+    coordinator = PeerId(signed.signer)
+    case.coordinator = coordinator
     actual = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch, (leaf.peer,))
     expected = (opened.round, opened.object_id, opened.generation, opened.epoch, opened.candidates)
     if actual != expected or leaf.replica not in opened.replicas:
@@ -275,7 +281,8 @@ def _check_takeover(case: _Case) -> Result | None:
 
 
 def _check_opening(case: _Case) -> Result | None:
-    transcript, local = case.transcript, case.local
+    transcript = case.transcript
+    local = case.local
     if case.leaf is None:
         return None
     if transcript is None:
@@ -286,7 +293,9 @@ def _check_opening(case: _Case) -> Result | None:
         return Result("opening", CheckState.LIE, f"opening or inputs are forged: {error.message}", case.kept_by)
     if case.evidence.coordinator is not None and case.evidence.coordinator_from != transcript.open.signer:
         return Result("opening", CheckState.MISSING, "the transcript came from a node other than the round's coordinator")
-    coordinator, shard, term = PeerId(transcript.open.signer), Shard(opened.shard), Term(opened.term)
+    coordinator = PeerId(transcript.open.signer)
+    shard = Shard(opened.shard)
+    term = Term(opened.term)
     term_members = local.view.term_members(term)
     is_ranked = coordinator in local.ranking.coordinators(shard, term) if term_members else _is_proven(local, coordinator)
     is_ranked = is_ranked or coordinator in case.signed_by  # a reserve
@@ -294,7 +303,9 @@ def _check_opening(case: _Case) -> Result | None:
         return Result(
             "opening", CheckState.LIE, "the node that opened the round is not among the first ranks of its shard", (coordinator,)
         )
-    case.opened, case.inputs, case.coordinator = opened, inputs, coordinator
+    case.opened = opened
+    case.inputs = inputs
+    case.coordinator = coordinator
     return Result("opening", CheckState.OK, "opening and inputs are signed by a coordinator of the shard")
 
 
@@ -319,7 +330,9 @@ def _check_inputs(case: _Case) -> Result | None:
 
 def _check_exclusions(case: _Case) -> Result | None:
     """Checks which nodes the coordinator left out, and why, by what it signed for the members."""
-    opened, transcript, coordinator = case.opened, case.transcript, case.coordinator
+    opened = case.opened
+    transcript = case.transcript
+    coordinator = case.coordinator
     if opened is None or transcript is None or coordinator is None:
         return None
     try:
@@ -336,7 +349,8 @@ def _check_exclusions(case: _Case) -> Result | None:
 
 def _check_same_messages(case: _Case) -> Result | None:
     """Checks that what the coordinator sent this member is what it kept itself."""
-    kept, own = case.evidence.coordinator, case.evidence.member
+    kept = case.evidence.coordinator
+    own = case.evidence.member
     if kept is None or own is None or case.coordinator is None:
         return None
     if (kept.open, kept.inputs, kept.exclusions) == (own.open, own.inputs, own.exclusions):
@@ -352,7 +366,9 @@ def _check_same_messages(case: _Case) -> Result | None:
 
 def _check_leaf_names_round(case: _Case) -> Result | None:
     """Checks that the leaf is of this round, this workload, this decision."""
-    opened, transcript, leaf = case.opened, case.transcript, case.leaf
+    opened = case.opened
+    transcript = case.transcript
+    leaf = case.leaf
     if opened is None or transcript is None or leaf is None or case.coordinator is None:
         return None
     same = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch) == (
@@ -377,7 +393,8 @@ def _check_demand(case: _Case) -> Result | None:
     if opened is None or case.coordinator is None:
         return None
     object_id = ObjectId(opened.object_id)
-    workload, demand = find_workload(case.local.view, object_id), find_demand(case.local.view, object_id, opened.epoch)
+    workload = find_workload(case.local.view, object_id)
+    demand = find_demand(case.local.view, object_id, opened.epoch)
     if workload is None or demand is None or workload.generation != opened.generation:
         return Result("demand", CheckState.SKIPPED, "the chain no longer has that generation or its demand")
     if demand.resources != workload.envelope.resources:
@@ -391,7 +408,9 @@ def _check_demand(case: _Case) -> Result | None:
 
 
 def _check_partials(case: _Case) -> Result | None:
-    transcript, opened, parts = case.evidence.coordinator, case.opened, case.local.epoch
+    transcript = case.evidence.coordinator
+    opened = case.opened
+    parts = case.local.epoch
     if opened is None or case.coordinator is None:
         return None
     if transcript is None:
@@ -432,7 +451,10 @@ def _signed_partial(case: _Case, signed: Signed, committee: Sequence[PeerId]) ->
 
 
 def _check_decision(case: _Case) -> Result | None:
-    transcript, opened, parts, leaf = case.evidence.coordinator, case.opened, case.local.epoch, case.leaf
+    transcript = case.evidence.coordinator
+    opened = case.opened
+    parts = case.local.epoch
+    leaf = case.leaf
     if not case.partials or transcript is None or opened is None or parts is None or leaf is None or case.coordinator is None:
         return None
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
@@ -522,7 +544,9 @@ def _check_telemetry(case: _Case) -> Result | None:
 
 
 def _check_evaluation(case: _Case) -> Result | None:
-    transcript, own, fresh = case.transcript, case.evidence.member, case.evidence.evaluation
+    transcript = case.transcript
+    own = case.evidence.member
+    fresh = case.evidence.evaluation
     if not case.evidence.in_committee:
         return Result("evaluation", CheckState.SKIPPED, "only members of the committee can evaluate again")
     if own is None or case.coordinator is None or transcript is None or not case.telemetry_sound:

@@ -47,7 +47,8 @@ class Batches(Generic[Destination, Item]):
         size = self._pace.items_max
         while self._waiting[destination]:
             await asyncio.sleep(self._pace.gather_s)
-            items, self._waiting[destination] = self._waiting[destination], []
+            items = self._waiting[destination]
+            self._waiting[destination] = []
             sending = [self._spawn(self._send(destination, items[begin : begin + size])) for begin in range(0, len(items), size)]
             await asyncio.wait(sending, timeout=self._pace.patience_s)
         del self._waiting[destination]

@@ -237,7 +237,8 @@ class Core:
             parts.evaluator.wake()
 
     def _on_passed(self, forwarder: PeerId, passed: rounds.Passed) -> Effects:
-        message, signed = open_passed(passed, self.local.cluster), passed.message
+        message = open_passed(passed, self.local.cluster)
+        signed = passed.message
         signer = PeerId(signed.signer)
         match message:
             case rounds.Open():
@@ -281,7 +282,8 @@ class Core:
             self.acknowledged.add(sent)
         elif self.acknowledged.remove(sent) and ack.reply is None:
             return [sent]
-        binding, report = self.holdings.get(sent.key), sent.record.report
+        binding = self.holdings.get(sent.key)
+        report = sent.record.report
         if ack.reply is None or not isinstance(report, Renew):
             return []
         self.renewals.note_answer(sent.key, sent.peer, sent.record.number)
@@ -296,7 +298,8 @@ class Core:
         """Handles a node's list of its replicas in some shards. Raises SignatureInvalid or WireInvalid."""
         for record in answer.records if isinstance(answer, HeldRecords) else self._as_records(sender, answer.renewals):
             self.statuses.read(sender, record)
-        shards, listening = self.coordinator.shards, self.coordinator.shards.listening
+        shards = self.coordinator.shards
+        listening = self.coordinator.shards.listening
         shards.note_roll_answer(sender, answer.shards)
         has_ended = shards.listening != listening  # a tick looks at every replica, so not each node's answer gets one
         return self._report_locally(self.coordinator.tick()) if has_ended else []
@@ -345,9 +348,11 @@ class Core:
         """Advances this node's own replicas. A full disk delays only these, and not the node's other roles."""
         try:
             with self.holdings.together():
-                effects, disk_error = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full)), ""
+                effects = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full))
+                disk_error = ""
         except StorageUnavailable as error:
-            effects, disk_error = [], error.message
+            effects = []
+            disk_error = error.message
         if disk_error and disk_error != self._disk_full:
             log.error("this node's replicas have to wait: %s", disk_error)
         self._disk_full = disk_error

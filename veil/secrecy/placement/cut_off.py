@@ -31,7 +31,8 @@ class CutOff:
 
     def __call__(self) -> bool:
         if (now := self._clock.monotonic_s()) - self._asked_s >= ASKED_EVERY_S:
-            self._asked_s, self._answer = now, self._is_cut_off(now)
+            self._answer = self._is_cut_off(now)
+            self._asked_s = now
         return self._answer
 
     def is_left_alone(self) -> bool:
@@ -41,7 +42,8 @@ class CutOff:
         return {member.peer for member in self._mesh.members()} == {self._mesh.peer_id, *self._silent_since_s}
 
     def _is_cut_off(self, now: float) -> bool:
-        epoch, members = self._view.key_epoch(), self._mesh.members()
+        epoch = self._view.key_epoch()
+        members = self._mesh.members()
         if epoch is None:
             return any(member.peer != self._mesh.peer_id for member in members)
         alive = {member.peer for member in members if member.state is PeerState.ALIVE}

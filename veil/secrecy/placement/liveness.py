@@ -30,7 +30,8 @@ class MeshLiveness:
 
     def _refresh(self) -> None:
         if (now := self._clock.monotonic_s()) - self._refreshed_s > MEMBERS_AGE_S:
-            self._refreshed_s, members = now, self._mesh.members()
+            members = self._mesh.members()
+            self._refreshed_s = now
             self._present = {member.peer for member in members if member.state not in (PeerState.DEAD, PeerState.LEFT)}
             self._aside = standing_aside(members)
 

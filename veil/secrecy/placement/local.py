@@ -97,7 +97,8 @@ class Local:
     def recent_committees(self) -> list[Committee]:
         """Returns the committees whose endorsements count. The last ones stay while this node has no key epoch."""
         if self.epoch is not None:
-            now, epoch = self.now(), self.epoch.key_epoch
+            now = self.now()
+            epoch = self.epoch.key_epoch
             self._committees[epoch.committee, epoch.threshold] = now
             self._committees = {
                 committee: at_s for committee, at_s in self._committees.items() if now - at_s < RETIRED_COMMITTEE_S

@@ -84,7 +84,8 @@ class PadWork:
 
     async def _make(self, effect: MakePads) -> None:
         """Makes a batch of pads. Its content goes to the mesh's store, where members fetch it, and does not stay in memory."""
-        digest, batch = Digest(bytes(32)), None
+        digest = Digest(bytes(32))
+        batch = None
         if (parts := self._local.parts_including_next(effect.epoch)) is not None:
             parts.pads.set_source(self)
             try:

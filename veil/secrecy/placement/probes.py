@@ -44,7 +44,8 @@ class PeerProbes:
 
     def tick(self) -> Effects:
         """Probes often until a node counts as gone, and then at the cadence of renewals."""
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if now < self._next_tick_s:
             return []
         self._next_tick_s = now + settings.commit_s / PROBES_PER_PATIENCE

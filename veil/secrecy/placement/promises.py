@@ -39,10 +39,12 @@ def organisations_to_decrypt(epoch: KeyEpoch, organisation_of: OrganisationOf) -
 def _fewest_owners(peers: Iterable[PeerId], needed: int, organisation_of: OrganisationOf) -> int:
     """Returns the fewest organisations that have ``needed`` of ``peers``."""
     nodes = Counter(map(organisation_of, peers))
-    held, owners = nodes.pop(None, 0), 0
+    held = nodes.pop(None, 0)
+    owners = 0
     for _, count in nodes.most_common():
         if held < needed:
-            held, owners = held + count, owners + 1
+            held = held + count
+            owners = owners + 1
     return owners
 
 

@@ -214,7 +214,8 @@ class PlacementService:
 
     def set_epoch(self, parts: EpochParts | None, last: EpochParts | None = None) -> None:
         """Sets the key epoch for new rounds; with None, none is opened. Rounds that were begun with ``last`` may still finish."""
-        self._local.epoch, self._local.last_epoch = parts, last
+        self._local.epoch = parts
+        self._local.last_epoch = last
         self._view_changed()
 
     def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
@@ -253,7 +254,8 @@ class PlacementService:
 
     def end_unlisted(self) -> None:
         """Ends the replicas whose owners have excluded this node. The view must have caught up with the chain."""
-        view, own = self._local.view, self._local.view.nodes().members.get(self._local.peer)
+        view = self._local.view
+        own = self._local.view.nodes().members.get(self._local.peer)
         if needs_endorsements(view) and own is not None and own.confirmed_operator is not None:
             self._perform(self._core.holdings.give_up(EVICTED, lambda workload: not is_listed(view, own.peer, workload)))
 
@@ -401,7 +403,8 @@ class PlacementService:
             except TimeoutError:
                 pass
             self._woken.clear()
-            moved, self._view_moved = self._view_moved, False
+            moved = self._view_moved
+            self._view_moved = False
             try:
                 self._look_again(view_changed=moved)
                 backoff.reset()
@@ -575,7 +578,10 @@ class PlacementService:
         return evaluation.result
 
     async def _fetch(self, effect: FetchContent) -> None:
-        digest, holders, content, is_new = effect.digest, list(effect.holders), None, False
+        digest = effect.digest
+        holders = list(effect.holders)
+        content = None
+        is_new = False
         try:
             is_new = not await self._mesh.has(digest)
             if effect.workload:

@@ -52,7 +52,8 @@ class SiteRefusals:
 
     def note_answer(self, opened: Open, peer: PeerId, reason: str = "") -> None:
         """Notes a node's answer to an offer; ``reason`` is empty for an acceptance."""
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         template = ObjectId(opened.object_id), Generation(opened.generation)
         self._refusals = {
             key: record for key, record in self._refusals.items() if now < record.until_s and key != (template, peer)
@@ -65,7 +66,9 @@ class SiteRefusals:
 
         Each call uses up one of each such node's CHECK_PAUSES.
         """
-        now, settings, due_s = self.local.now(), self.local.settings, float("inf")
+        now = self.local.now()
+        settings = self.local.settings
+        due_s = float("inf")
         oldest_s = now - CHECKS_KEPT_PAUSES * settings.waiting_max_s
         self._asked_again_s = {key: times for key, times in self._asked_again_s.items() if times[0] > oldest_s}
         for key, record in self._refusals.items():
@@ -84,8 +87,10 @@ class SiteRefusals:
         A node refuses only after a decision has chosen it, so its refusal reveals that it has room. The message therefore names
         it only if the owner may ask it alone (:mod:`veil.secrecy.placement.rules.company`).
         """
-        view, place = self.local.view, workload.envelope.steering.place(replica)
-        eligible_peers, strangers = eligible_nodes(view, workload.envelope), strangers_of(view, workload.object_id)
+        view = self.local.view
+        place = workload.envelope.steering.place(replica)
+        eligible_peers = eligible_nodes(view, workload.envelope)
+        strangers = strangers_of(view, workload.object_id)
         names = {row.peer: row.name for row in view.nodes() if not place or is_at(place, row.peer)}
         unapproved = (selected_nodes(view, workload.envelope) - eligible_peers) & names.keys()
         refusals = {(names[peer], SiteRefusal(SiteRule.OWNER_NOT_APPROVED)) for peer in unapproved}

@@ -45,9 +45,11 @@ class StatusReader:
         if record is None:
             return StatusAck(is_kept=False)
         if isinstance(record.report, Renew):
-            reply, counts = self._hear_lease(sender, record.report, record), self._show_held(sender, record.report, record)
+            reply = self._hear_lease(sender, record.report, record)
+            counts = self._show_held(sender, record.report, record)
         else:
-            reply, counts = None, self._show_waiting(sender, record.report, is_queued=record.is_queued)
+            reply = None
+            counts = self._show_waiting(sender, record.report, is_queued=record.is_queued)
         return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
 
     def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
@@ -92,7 +94,8 @@ class StatusReader:
 
         A retired replica is not shown, or its Instance object would come back.
         """
-        key, lease = key_of(renew.bound.leaf), self._leases.get(key_of(renew.bound.leaf))
+        key = key_of(renew.bound.leaf)
+        lease = self._leases.get(key_of(renew.bound.leaf))
         is_retired = self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
         claim = ReplicaClaim(renew.bound, record.endorsements)
         if renew.status.reason == STOPPED:
@@ -115,7 +118,8 @@ class StatusReader:
 
         A coordinator cannot call a replica running, and ends only one that runs once.
         """
-        key, status = key_of(pending), pending.status
+        key = key_of(pending)
+        status = pending.status
         is_possible = status.phase == "Pending" or (status.phase in _ENDS and runs_once(self.local.view, key.object_id))
         if status.ready or not is_possible or not self.local.ranking.is_coordinator_of(sender, key.object_id):
             return False

@@ -47,7 +47,8 @@ class TrialAnswers:
 
     def on_answer(self, sender: PeerId, answer: TrialAnswer) -> Effects:
         """Records an answer from another coordinator or home node of the trial."""
-        parties, template = self._parties(answer), _template_of(answer)
+        parties = self._parties(answer)
+        template = _template_of(answer)
         if template not in self._answers and sender in parties and self.local.peer in parties:
             self._answers[template] = _AnswerRecord(answer, self.local.now() + self.local.settings.renew_s)
             self._show(answer)
@@ -55,10 +56,12 @@ class TrialAnswers:
 
     def tick(self) -> Effects:
         """Repeats the answers that are due, and forgets those of trials that are gone or no longer concern this node."""
-        now, effects = self.local.now(), Effects()
+        now = self.local.now()
+        effects = Effects()
         for template, record in [(template, record) for template, record in self._answers.items() if now >= record.due_s]:
             record.due_s = now + self.local.settings.lease_s / REPEATS_PER_LEASE
-            parties, signed = self._parties(record.answer), self.local.sign(record.answer)
+            parties = self._parties(record.answer)
+            signed = self.local.sign(record.answer)
             effects += [Send(peer, signed) for peer in parties if peer != self.local.peer]
             if self.local.peer in parties:
                 self._show(record.answer)
@@ -69,7 +72,8 @@ class TrialAnswers:
     def _parties(self, answer: TrialAnswer) -> list[PeerId]:
         """Returns the nodes that are to know the answer; none if the chain has no such trial, or asks for more replicas."""
         object_id, generation = _template_of(answer)
-        workload, ranking = find_workload(self.local.view, object_id), self.local.ranking
+        workload = find_workload(self.local.view, object_id)
+        ranking = self.local.ranking
         if workload is None or workload.generation != generation or not workload.envelope.trial:
             return []
         if workload.envelope.replicas > answer.replicas:

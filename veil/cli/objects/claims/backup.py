@@ -97,7 +97,9 @@ def now(connection: NodeConnection, claim: str, output: str, timeout: str, names
     from veil.client.command_line.hints import in_namespace
     from veil.errors import Refused
 
-    where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the backup")
+    where = connection.namespace(namespace)
+    name = claim_named(claim)
+    check_time = until(timeout, "the backup")
     with connection.client() as client, steps() as show_step:
         report = client.send(backups.copy_now(where, name))
         while (job := report["copying"]) and not job["done"]:

@@ -32,7 +32,8 @@ def claim_named(word: str) -> str:
 
 def until(timeout: str, what: str) -> Callable[[], None]:
     """Returns a check that raises DeadlineExceeded once ``timeout`` is over."""
-    limit_s, began_s = parse_duration(timeout), time.monotonic()
+    limit_s = parse_duration(timeout)
+    began_s = time.monotonic()
 
     def check() -> None:
         if limit_s and time.monotonic() - began_s > limit_s:

@@ -23,7 +23,8 @@ def discard(connection: NodeConnection, claim: str, output: str, namespace: str)
     from veil.errors import Conflict
     from veil.model.manifest.claims import STARTS_EMPTY, is_terminating, starts_empty
 
-    where, name = connection.namespace(namespace), claim_named(claim)
+    where = connection.namespace(namespace)
+    name = claim_named(claim)
     with connection.client() as client:
         live = client.get(CLAIMS, name, where)
         if is_terminating(live):

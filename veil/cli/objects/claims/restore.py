@@ -71,7 +71,9 @@ def restore(
 
     if cancel and (at or yes):
         raise ConfigInvalid("--cancel stops the restore that is running, and takes neither --at nor --yes", hint="leave them out")
-    where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the restore")
+    where = connection.namespace(namespace)
+    name = claim_named(claim)
+    check_time = until(timeout, "the restore")
     with connection.client() as client:
         report = client.send(backups.cancel_restore(where, name)) if cancel else _order_restore(client, where, name, at, yes=yes)
         try:
@@ -114,7 +116,9 @@ def _ended(client: "BlockingClient", report: "Obj", check_time: Callable[[], Non
     """Returns the report once its restore has ended."""
     from veil.client import backups
 
-    where, name, restore_id = report["namespace"], report["claim"], report["status"]["restore"]["id"]
+    where = report["namespace"]
+    name = report["claim"]
+    restore_id = report["status"]["restore"]["id"]
     with steps() as show_step:
         while report["status"]["restore"]["phase"] == "Restoring":
             show_step(report["restoreStep"] or "restoring")
@@ -141,7 +145,8 @@ def _restored_lines(report: "Obj") -> list[str]:
 
 def _cancelled_lines(report: "Obj") -> list[str]:
     """Returns what to print. Raises Refused unless the restore was stopped in time."""
-    name, order = report["claim"], report["status"]["restore"]
+    name = report["claim"]
+    order = report["status"]["restore"]
     if order["phase"] == "Restored":
         hint = "; ".join(order["notes"]) or f"`veil backup list pvc/{name}` shows other backups"
         raise Refused(f"it was too late: the restore has replaced the data of {name}", hint=hint)

@@ -23,7 +23,8 @@ def undelete(connection: NodeConnection, claim: str, output: str, namespace: str
     """
     from veil.client import claims
 
-    where, name = connection.namespace(namespace), claim_named(claim)
+    where = connection.namespace(namespace)
+    name = claim_named(claim)
     with connection.client() as client, progress(f"taking {name} back"):
         claim_object = client.send(claims.undelete(where, name))
     node = claim_object["status"].get("veilNode")

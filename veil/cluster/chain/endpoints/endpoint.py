@@ -37,7 +37,8 @@ async def reach(endpoints: Endpoints, ask: Callable[[Rpc], Awaitable[T]], *, cal
     """
     endpoints.require_checked()
     now = asyncio.get_running_loop().time
-    begun_s, left_at_s = now(), dict[Rpc, float]()
+    begun_s = now()
+    left_at_s = dict[Rpc, float]()
     try:
         async for attempt in AsyncRetrying(
             retry=retry_if_exception(_worth_a_retry),

@@ -234,7 +234,8 @@ class Endpoints:
                 fresh.append((state, number))
         if fresh:
             number, time_s = max(tip[1:] for tip in tips.values() if tip is not None)
-            first, first_s = self._measured = self._measured or (number, time_s)
+            self._measured = self._measured or (number, time_s)
+            first, first_s = self._measured
             self._block_s = (time_s - first_s) / (number - first) if number > first else self._block_s
             await self._compare_at([state for state, _ in fresh], min(number for _, number in fresh))
         self._choose()

@@ -154,7 +154,8 @@ class Rpc:
 
     async def close(self) -> None:
         """Closes the connections; the next call opens them again."""
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             await session.close()
 

@@ -64,7 +64,8 @@ class LogCursor:
         """
         self.promised: RegistryHead | None = None
         """Holds the newest head() that was ahead of the logs."""
-        self.fetched = self.newest = tip
+        self.fetched = tip
+        self.newest = tip
         """``newest`` is the endpoint's newest block as of the last poll."""
         self._kept = kept
         recalled, self.fetched = kept.recall(tip, head)
@@ -85,9 +86,12 @@ class LogCursor:
         """Continues with the endpoint ``rpc``."""
         if rpc is not self.rpc:
             self.begin_again()
-            self.rpc, self.has_unconfirmed_blocks = rpc, True
+            self.rpc = rpc
+            self.has_unconfirmed_blocks = True
             self.ranges = Ranges(rpc, self.registry)
-            self.mismatches = self.unproven = self.lost = 0
+            self.mismatches = 0
+            self.unproven = 0
+            self.lost = 0
 
     @property
     def tip_hash(self) -> bytes | None:
@@ -132,12 +136,15 @@ class LogCursor:
 
     def settle(self, tip: int, count: int) -> None:
         """Notes that block ``tip`` and the first ``count`` logs were yielded."""
-        self.tip, self.head = tip, self.heads[count]
+        self.head = self.heads[count]
+        self.tip = tip
         self._kept.forget()
-        self.unchecked, self.heads = self.unchecked[count:], self.heads[count:]
+        self.unchecked = self.unchecked[count:]
+        self.heads = self.heads[count:]
         if not self.unchecked:
             self.fetched = tip
-        self.mismatches = self.unproven = 0
+        self.mismatches = 0
+        self.unproven = 0
         self.has_unconfirmed_blocks = False
         if self.promised is not None and self.promised.rv <= self.head.rv:
             self.promised = None
@@ -149,9 +156,12 @@ class LogCursor:
 
     def _move(self, tip: int, head: RegistryHead) -> None:
         self._kept.forget()
-        self.tip = self.fetched = tip
+        self.tip = tip
+        self.fetched = tip
         self.head = head
-        self.unchecked, self.heads, self.promised = [], [head], None
+        self.unchecked = []
+        self.heads = [head]
+        self.promised = None
 
     def back_to(self, tip: int, head: RegistryHead) -> Rollback:
         self.seen = self.seen[: bisect.bisect_right([block.number for block in self.seen], tip)]

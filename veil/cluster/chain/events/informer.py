@@ -271,7 +271,8 @@ class Informer:
 
     async def _advance(self, cursor: LogCursor, latest: Header) -> list[Item]:
         """Fetches the next range, checks it against head(), and returns its blocks."""
-        target, marks = latest, list[Header]()
+        target = latest
+        marks = list[Header]()
         quiet_marks = await self._marks_if_unchanged(cursor, latest)
         if quiet_marks is not None:
             return self._accept(cursor, [*quiet_marks, latest], 0)
@@ -279,7 +280,9 @@ class Informer:
             log_range = await cursor.ranges.read(cursor.fetched, latest, known=cursor.tip)
             if log_range is None:
                 return []
-            target, head, marks = log_range.end, log_range.head, log_range.marks
+            target = log_range.end
+            head = log_range.head
+            marks = log_range.marks
             cursor.add(log_range.logs)
             cursor.fetched = int(target.number, 16)
         else:

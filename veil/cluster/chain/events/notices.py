@@ -33,7 +33,8 @@ def apply_due(writer: Writer, now_s: int) -> None:
 
 def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
     """Applies a new policy. What it weakens waits for a notice; a running notice keeps its end unless it weakens more."""
-    in_force, waits_s = writer.policy(), _notice_s(writer)
+    in_force = writer.policy()
+    waits_s = _notice_s(writer)
     earlier = writer.end_notice(Announced.POLICY, b"")
     if waits_s and weakened(in_force, policy):
         due_s = earlier.due_s if earlier is not None and not weakened(earlier.value, policy) else now_s + waits_s
@@ -44,7 +45,9 @@ def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
 
 def set_decision_limit(writer: Writer, namespace: NamespaceId, limit: int, now_s: int) -> None:
     """Applies a namespace's limit, after a notice if it rises. A namespace without its own limit has EVERY_NAMESPACE's."""
-    row, default_limit, waits_s = writer.namespace(namespace), writer.namespace(EVERY_NAMESPACE).decision_limit, _notice_s(writer)
+    row = writer.namespace(namespace)
+    default_limit = writer.namespace(EVERY_NAMESPACE).decision_limit
+    waits_s = _notice_s(writer)
     writer.end_notice(Announced.DECISION_LIMIT, namespace)
     new_limit = limit if namespace == EVERY_NAMESPACE else limit or default_limit
     if waits_s and raises_limit(row.decision_limit or default_limit, new_limit):

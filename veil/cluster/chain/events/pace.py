@@ -57,7 +57,8 @@ EXPECTED_S = 3.0
 GAPS_KEPT = 15
 """The median of so many gaps between blocks counts as the chain's block time."""
 
-REGULAR_SHARE, REGULAR_SHARE_FAR = 0.9, 0.5
+REGULAR_SHARE = 0.9
+REGULAR_SHARE_FAR = 0.5
 """A chain has a rhythm if this share of its blocks come after the same time, to a second.
 
 A local chain needs the higher share: polls cost nothing there, and a block that comes out of turn would be seen late.
@@ -147,7 +148,8 @@ class PollPace:
 
     def saw(self, number: int, timestamp_s: int) -> None:
         """Notes the newest block that a poll found, whether it is new or not."""
-        now, before_s = self._clock.monotonic_s(), self.looked_s
+        now = self._clock.monotonic_s()
+        before_s = self.looked_s
         self.looked_s = now
         if self._announced is not None and number >= self._announced:
             self._announced = None
@@ -201,7 +203,8 @@ class PollPace:
             return self._even_s
         if not self._is_regular:
             return max(self._even_s, block_s)
-        late_s, least_s = self._late_s, block_s / LATE_LOOKS_A_BLOCK
+        late_s = self._late_s
+        least_s = block_s / LATE_LOOKS_A_BLOCK
         pause_s = least_s if late_s is None else -late_s if late_s < 0 else min(max(late_s, least_s), block_s)
         return max(self._idle_s, pause_s)
 

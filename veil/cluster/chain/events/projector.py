@@ -99,7 +99,8 @@ async def follow(chain: Chain, projection: Projection, hear: Callable[[BlockEven
 async def _batches(stream: AsyncIterator[Change]) -> AsyncIterator[list[Change]]:
     """Yields the changes of ``stream`` in batches of those that are available without waiting. Raises what ``stream`` raises."""
     ready: deque[Change] = deque()
-    filled, drained = asyncio.Event(), asyncio.Event()
+    filled = asyncio.Event()
+    drained = asyncio.Event()
 
     async def read() -> None:
         try:
@@ -222,7 +223,8 @@ def _apply_ownership(event: NamespaceOwnerChanged | HomePeersChanged | AccessCha
     """
     namespace = namespace_of(event.object_id) if isinstance(event, NamespaceOwnerChanged) else event.namespace
     namespace_object = writer.object(KINDS["Namespace"], namespace_object_id(namespace))
-    before = row = writer.namespace(namespace)
+    before = writer.namespace(namespace)
+    row = before
     match event:
         case NamespaceOwnerChanged(owner=owner, role=role):
             if role:

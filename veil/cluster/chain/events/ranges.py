@@ -191,7 +191,8 @@ class Ranges:
         if granted is None and refusals.is_too_much_found(message):
             self._blocks = blocks // 2
             return
-        granted_before, refused = self._rpc.log_blocks_granted, blocks if granted is None else granted + 1
+        granted_before = self._rpc.log_blocks_granted
+        refused = blocks if granted is None else granted + 1
         self._rpc.log_blocks_refused = min(refused, self._rpc.log_blocks_refused or refused)
         self._blocks = granted or (granted_before if 0 < granted_before < blocks else blocks // 2)
 
@@ -200,7 +201,8 @@ class Ranges:
 
         Near a refused size it goes halfway there, while that is worth it.
         """
-        wanted, refused = min(blocks * RANGE_GROWTH_MAX, RANGE_MAX_BLOCKS), self._rpc.log_blocks_refused
+        wanted = min(blocks * RANGE_GROWTH_MAX, RANGE_MAX_BLOCKS)
+        refused = self._rpc.log_blocks_refused
         if refused is None or wanted < refused:
             return wanted
         middle = (blocks + refused) // 2

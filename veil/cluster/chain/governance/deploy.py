@@ -96,7 +96,9 @@ async def deploy_governed(
     each node follows its own setting. ``channel`` returns the creation code of the contract for the registry's state channel
     (:func:`veil.cluster.channel.contract.channel_creation`).
     """
-    admin, voters, delay_s = governance.admin, governance.voters, governance.delay_s
+    admin = governance.admin
+    voters = governance.voters
+    delay_s = governance.delay_s
     async with sending(rpc, signer) as sender:
         code = await deploy_code(sender)
         creation = timelock_creation(delay_s, (), signer.address) if voters else timelock_creation(delay_s, governance.proposers)

@@ -113,7 +113,8 @@ async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, do
     ``domain`` is the name under which the contract accepts signatures (EIP-712), if that is part of its code.
     """
     expected = await try_call(endpoints, None, creation)
-    deployed, own = await code_at(endpoints, address), bytes.fromhex(address[2:])
+    deployed = await code_at(endpoints, address)
+    own = bytes.fromhex(address[2:])
     # Code may contain its own address, and the trial run for the comparison had a different one.
     place = deployed.find(own)
     if place < 0:

@@ -53,7 +53,9 @@ class Operation:
 
 def id_of(calls: Sequence[ContractCall], predecessor: bytes, salt: bytes, *, is_batch: bool = False) -> bytes:
     """Returns the id under which a timelock knows these calls. A batch of one call has a different id than that call alone."""
-    targets, values, data = [call.to for call in calls], [call.value_wei for call in calls], [call.data for call in calls]
+    targets = [call.to for call in calls]
+    values = [call.value_wei for call in calls]
+    data = [call.data for call in calls]
     if is_batch:
         words = abi_encode(
             ["address[]", "uint256[]", "bytes[]", "bytes32", "bytes32"], [targets, values, data, predecessor, salt]
@@ -107,7 +109,8 @@ class Timelock:
         if operation.id == id_of(operation.calls, *rest):
             (call,) = operation.calls
             return self._contract.encode("execute", call.to, call.value_wei, call.data, *rest)
-        targets, values = [call.to for call in operation.calls], [call.value_wei for call in operation.calls]
+        targets = [call.to for call in operation.calls]
+        values = [call.value_wei for call in operation.calls]
         return self._contract.encode("executeBatch", targets, values, [call.data for call in operation.calls], *rest)
 
     def cancel(self, operation: Operation) -> bytes:

@@ -76,7 +76,8 @@ async def answers_of_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]
 async def _state_from(url: str, timelock: Address, near_block: int) -> TimelockState:
     endpoint = Endpoints([url], registry=timelock)
     try:
-        contract, events = Timelock(endpoint, timelock), await _events(endpoint, timelock, near_block)
+        contract = Timelock(endpoint, timelock)
+        events = await _events(endpoint, timelock, near_block)
         operations = [
             replace(operation, ready_at_s=await contract.ready_at_s(operation.id)) for operation in waiting(timelock, events)
         ]

@@ -21,5 +21,6 @@ async def refuse_unused(endpoints: Endpoints, accounts: Iterable[Address]) -> No
 
 
 async def _is_used(endpoints: Endpoints, account: Address) -> bool:
-    eth, address = (await web3_of(endpoints)).eth, to_checksum_address(account)
+    eth = (await web3_of(endpoints)).eth
+    address = to_checksum_address(account)
     return bool(await eth.get_code(address) or await eth.get_transaction_count(address) or await eth.get_balance(address))

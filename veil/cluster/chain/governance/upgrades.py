@@ -80,11 +80,18 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
     roles = await role_holders(chain)
     timelock, delay_s = await timelock_among(chain, roles.get(ADMIN, []))
     members, _ = await chain.read("memberCount", NOWHERE)
-    code, extension = await implementation(chain), Address(await chain.read("extension"))
+    code = await implementation(chain)
+    extension = Address(await chain.read("extension"))
     timelock_address = timelock.address if timelock is not None else None
     governing = await _governing(chain, timelock, near_block) if timelock is not None else None
-    holders, governor = (governing.state.holders, governing.governor) if governing is not None else ({}, None)
-    terms, council = await chain.stake_terms(), await chain.council()
+    if governing is not None:
+        holders = governing.state.holders
+        governor = governing.governor
+    else:
+        holders = {}
+        governor = None
+    terms = await chain.stake_terms()
+    council = await chain.council()
     web3 = await web3_of(chain.endpoints)
     balance_wei = await web3.eth.get_balance(to_checksum_address(chain.registry))
     return Status(
@@ -231,7 +238,8 @@ async def scheduled(chain: RegistryChain, near_block: int) -> list[Operation]:
 async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
     """Executes the operation that :func:`scheduled` lists under ``name``. Raises NotFound, Conflict, Forbidden."""
     governing = await the_governing(chain, near_block)
-    operation, governor = _find_operation(governing.state.waiting, name), governing.governor
+    operation = _find_operation(governing.state.waiting, name)
+    governor = governing.governor
     if governor is None or not await governor.decided(operation):
         await _execute_now(chain, governing.timelock, operation, f"operation {name.hex()}")
         return operation
@@ -243,7 +251,8 @@ async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operati
 
 async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
     """Cancels the operation that :func:`scheduled` lists under ``name``. Raises NotFound, Forbidden."""
-    operation, timelock = _find_operation(await scheduled(chain, near_block), name), await the_timelock(chain)
+    operation = _find_operation(await scheduled(chain, near_block), name)
+    timelock = await the_timelock(chain)
     await _check_role(chain, timelock, "CANCELLER_ROLE")
     await chain.call(timelock.address, timelock.cancel(operation))
     return operation

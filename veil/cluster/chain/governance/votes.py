@@ -61,7 +61,8 @@ async def propose(
 ) -> Proposal:
     """Proposes ``calls`` to the organisations, with voters to admit or expel. Raises Forbidden, Conflict, Refused."""
     governor, timelock = await _governor(chain, near_block)
-    votes, account = await governor.votes(), sender_of(chain)
+    votes = await governor.votes()
+    account = sender_of(chain)
     if account is not None and not await votes.read("getPastVotes", account, await now_s_of(chain) - 1):
         raise Forbidden(
             f"{account} has no vote, or got it only in the newest block",
@@ -106,7 +107,8 @@ async def proposals(chain: RegistryChain, near_block: int) -> list[tuple[Proposa
 async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) -> dict[str, int]:
     """Casts a vote, and returns the tally with it. Raises NotFound, Conflict, Forbidden."""
     governor, _ = await _governor(chain, near_block)
-    proposal, account = await _find_proposal(governor, near_block, name), sender_of(chain)
+    proposal = await _find_proposal(governor, near_block, name)
+    account = sender_of(chain)
     if (state := await governor.state(name)) == "Pending":
         raise Conflict("voting on this proposal has not started", hint="voting starts with the chain's next block")
     if state != "Active":

@@ -26,7 +26,8 @@ async def by_vote(council: Council, call: ContractCall) -> SentReceipt:
 
 async def vote_instead(chain: RegistryChain, to: Address, data: bytes) -> SentReceipt | None:
     """Votes for a call that was forbidden to the account, like :func:`by_vote`. Returns None if no council may make it either."""
-    council, call = await council_of(chain), ContractCall(to, data)
+    council = await council_of(chain)
+    call = ContractCall(to, data)
     if council is None:
         return None
     try:

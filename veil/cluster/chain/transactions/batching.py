@@ -54,7 +54,8 @@ class Batcher(Generic[Question, Reply]):
     async def _work(self) -> None:
         try:
             while self._waiting:
-                batch, self._waiting = self._waiting[: self._most], self._waiting[self._most :]
+                batch = self._waiting[: self._most]
+                self._waiting = self._waiting[self._most :]
                 await self._ask_for([entry for entry in batch if not entry[1].done()])
         except asyncio.CancelledError:
             _give(self._waiting, [closed()] * len(self._waiting))

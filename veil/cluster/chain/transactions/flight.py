@@ -65,6 +65,8 @@ class Flight:
 
     def replaced(self, by: "Flight") -> None:
         """Makes ``by`` the newest version."""
-        self.transaction, self.raw, self.sent_s = by.transaction, by.raw, by.sent_s
+        self.transaction = by.transaction
+        self.raw = by.raw
+        self.sent_s = by.sent_s
         self.versions.append(by.raw)
         self.not_replaced = ""

@@ -94,7 +94,8 @@ def classify_refusal(flight: Flight, error: RpcRefused, account: Account, *, aga
 
     ``again`` says that an earlier attempt got no answer, so the endpoint may have accepted the transaction then.
     """
-    message, fees = error.said, flight.fees
+    message = error.said
+    fees = flight.fees
     if flight.hash in account.known:
         return None
     if max(account.used, account.free) > flight.nonce:
@@ -119,7 +120,8 @@ def classify_refusal(flight: Flight, error: RpcRefused, account: Account, *, aga
 
 def insufficient_funds_error(address: str, balance_wei: int, needed_wei: int) -> VeilError:
     """Returns the error for an account that cannot pay."""
-    balance, needed = Context(3, ROUND_DOWN).divide(balance_wei, 10**18), Context(3, ROUND_UP).divide(needed_wei, 10**18)
+    balance = Context(3, ROUND_DOWN).divide(balance_wei, 10**18)
+    needed = Context(3, ROUND_UP).divide(needed_wei, 10**18)
     return Refused(
         f"{address} cannot pay for the gas: it has {balance:f} ether, and up to {needed:f} are needed",
         hint="send ether to it",

@@ -138,7 +138,8 @@ class Sender:
         expensive), and DeadlineExceeded. Only after DeadlineExceeded may the transaction still be mined. ``left`` is called once
         the endpoint has it.
         """
-        request, is_gas_fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
+        request = TransactionRequest(self._signer.address, to, data, value_wei, gas)
+        is_gas_fixed = gas is not None
         for _ in range(NONCE_ATTEMPTS):
             await self.require_blocks()
             flight = await self._leave(request)
@@ -149,7 +150,8 @@ class Sender:
             if int(receipt.status, 16) == 1:
                 return SentReceipt.of(receipt)
             if not is_gas_fixed and int(receipt.gas_used, 16) >= flight.gas * OUT_OF_GAS_SHARE:
-                request, is_gas_fixed = TransactionRequest(request.sender, to, data, value_wei, with_margin(flight.gas, 2)), True
+                request = TransactionRequest(request.sender, to, data, value_wei, with_margin(flight.gas, 2))
+                is_gas_fixed = True
                 continue
             raise await self._revert_reason(request, receipt)
         raise ChainUnavailable(
@@ -167,7 +169,8 @@ class Sender:
 
     async def _submit_when_pool_empty(self, request: TransactionRequest, begun_s: float) -> Flight:
         """Hands the transaction over once the pool has no other of this account."""
-        pause, checked_s = POLL_FIRST_S, begun_s
+        pause = POLL_FIRST_S
+        checked_s = begun_s
         while (now := self._clock.monotonic_s()) <= max(begun_s, self._landed_s) + self._deadline_s:
             used, free = await self._nonces()
             if used >= free:
@@ -207,13 +210,16 @@ class Sender:
         return receipt
 
     async def _watch(self, flight: Flight) -> RpcReceipt | None:
-        pause, sent_s = POLL_FIRST_S, self._clock.monotonic_s()
-        checked_s = asked_s = sent_s
+        pause = POLL_FIRST_S
+        sent_s = self._clock.monotonic_s()
+        checked_s = sent_s
+        asked_s = sent_s
         while True:
             await asyncio.sleep(pause)
             pause = min(pause * POLL_GROWTH, POLL_LAST_S)
             deadline = max(sent_s, self._landed_s) + self._deadline_s
-            now, is_in_front = self._clock.monotonic_s(), self._is_among_the_first(flight)
+            now = self._clock.monotonic_s()
+            is_in_front = self._is_among_the_first(flight)
             with self._ignoring_outages():
                 receipt = await self._find_receipt(flight) if is_in_front else None
                 if receipt is not None:
@@ -274,7 +280,8 @@ class Sender:
         async def read(rpc: Rpc) -> list[RpcReceipt | Exception | None]:
             calls = (("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes)
             *answers, newest = await rpc.batch([*calls, ("eth_blockNumber", [])])
-            head, receipts = int(newest.value(str), 16), (answer.optional(RpcReceipt) for answer in answers)
+            head = int(newest.value(str), 16)
+            receipts = (answer.optional(RpcReceipt) for answer in answers)
             return [receipt if receipt is not None and int(receipt.block_number, 16) <= head else None for receipt in receipts]
 
         return await reach(self.endpoints, read)

@@ -305,7 +305,8 @@ class TransactionBatches:
                 self._used[flight.nonce] = now + NONCE_LAG_S
             if isinstance(refusal, TooCheap) and refusal.floor:
                 offered = flight.fees.most if flight.fees.tip is None else flight.fees.tip
-                self._floor_wei, self._floor_until_s = max(2 * offered, FLOOR_TIP_WEI), now + FLOOR_KEPT_S
+                self._floor_wei = max(2 * offered, FLOOR_TIP_WEI)
+                self._floor_until_s = now + FLOOR_KEPT_S
 
 
 def with_margin(gas: int, factor: float) -> int:

@@ -17,7 +17,8 @@ from google.protobuf.unknown_fields import UnknownFieldSet
 from veil.cluster.members_chain.files import short_path
 
 _PEER_FILTER = b"/p2p/filter/id/"
-_ACCEPT, _REJECT = 1, 2
+_ACCEPT = 1
+_REJECT = 2
 
 
 class _Request(IntEnum):

@@ -13,7 +13,9 @@ from veil.errors import ChainUnavailable
 
 ANSWER_DEADLINE_S = 60.0
 
-PROPOSE, PREVOTE, PRECOMMIT = 1, 2, 3
+PROPOSE = 1
+PREVOTE = 2
+PRECOMMIT = 3
 """CometBFT numbers the steps in which a validator signs like this."""
 
 _FOR_THE_BLOCK = 2
@@ -82,7 +84,8 @@ class CometClient:
     async def peers(self) -> list[CometPeer]:
         peers = []
         for peer in (await self.call("net_info"))["peers"]:
-            claims, quiet_ns = peer["node_info"], int(peer["connection_status"]["RecvMonitor"]["Idle"])
+            claims = peer["node_info"]
+            quiet_ns = int(peer["connection_status"]["RecvMonitor"]["Idle"])
             peers.append(CometPeer(claims["id"], claims["listen_addr"], claims["moniker"], quiet_ns / 1e9))
         return peers
 

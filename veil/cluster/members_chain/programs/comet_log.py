@@ -21,7 +21,8 @@ def drop_torn_record(home: Path) -> None:
     A record has four bytes of checksum, four of length, and its content.
     """
     path = home / _FOLDER / "wal"
-    data, intact_bytes = path.read_bytes() if path.exists() else b"", 0
+    data = path.read_bytes() if path.exists() else b""
+    intact_bytes = 0
     while (end := intact_bytes + 8 + int.from_bytes(data[intact_bytes + 4 : intact_bytes + 8])) <= len(data):
         intact_bytes = end
     if intact_bytes < len(data):

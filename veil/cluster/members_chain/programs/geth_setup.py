@@ -35,7 +35,8 @@ def _first_block(genesis: Genesis) -> dict[str, Any]:
 
 async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     """Makes geth's database unless it is there. Raises ChainUnavailable, OSError."""
-    genesis_file, config_file = files.geth / "genesis.json", files.geth / "config.toml"
+    genesis_file = files.geth / "genesis.json"
+    config_file = files.geth / "config.toml"
     if config_file.exists():
         return
     with suppress(FileNotFoundError):
@@ -52,7 +53,8 @@ async def initialise(files: ChainFiles, genesis: Genesis) -> None:
 
 
 def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
-    folder, socket = files.for_programs(files.geth), files.for_programs(files.programs / files.geth_socket.name)
+    folder = files.for_programs(files.geth)
+    socket = files.for_programs(files.programs / files.geth_socket.name)
     return [
         *(f"--datadir={folder}", f"--networkid={genesis.chain_id}", "--syncmode=full", "--verbosity=1"),
         *("--nodiscover", "--maxpeers=0", "--nat=none", f"--config={folder}/config.toml"),

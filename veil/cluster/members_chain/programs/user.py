@@ -59,7 +59,8 @@ class ProgramsUser:
         """Yields a name for ``path``, while this thread has only the user's rights to files. The body must not await."""
         libc = ctypes.CDLL(None)
         with short_path(path) as name:
-            gid, uid = libc.setfsgid(self.gid), libc.setfsuid(self.uid)
+            gid = libc.setfsgid(self.gid)
+            uid = libc.setfsuid(self.uid)
             try:
                 yield Path(name)
             finally:

@@ -59,7 +59,8 @@ class SignedRemoval(msgspec.Struct, frozen=True, tag="veil/validator-removal.1")
         """Returns the names of the organisations that have signed."""
         from veil.cluster.chain.accounts import Account, encode_typed_data
 
-        message, accounts = encode_typed_data(full_message=self.message), set()
+        message = encode_typed_data(full_message=self.message)
+        accounts = set()
         for signature in self.signatures:
             with suppress(BadSignature, ValidationError, ValueError):
                 accounts.add(bytes.fromhex(Account.recover_message(message, signature=signature)[2:]))

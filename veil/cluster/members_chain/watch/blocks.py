@@ -78,21 +78,30 @@ class BlockWatch:
             await asyncio.sleep(PROBE_S)
 
     async def look(self) -> None:
-        head, cut_off = self._application.head, self._probes.cut_off
-        voting, peers = await self._comet.voting(), await self._comet.peers()
-        now_s, place = self._clock.monotonic_s(), (head.number, voting.at.height)
+        head = self._application.head
+        cut_off = self._probes.cut_off
+        voting = await self._comet.voting()
+        peers = await self._comet.peers()
+        now_s = self._clock.monotonic_s()
+        place = (head.number, voting.at.height)
         is_stopped = self._verdict.stopped_at == head.number
         if self._place not in (None, place):
-            self._wait, self._has_asked, self._moved_s, is_stopped = None, False, now_s, False
+            self._wait = None
+            self._has_asked = False
+            self._moved_s = now_s
+            is_stopped = False
             self._wanted = max(0, self._wanted - 1)
-        self._place, self._validators = place, set(map(comet_id, voting.validators))
+        self._validators = set(map(comet_id, voting.validators))
+        self._place = place
         missing = self._validators - {self._own} - {peer.validator for peer in peers if peer.id not in cut_off}
         if missing != self._missing:
-            self._missing, self._wanted = missing, PROVING_BLOCKS
+            self._missing = missing
+            self._wanted = PROVING_BLOCKS
         if await self._empty.is_due(head, now_s - self._moved_s, self._clock.now_s()):
             self._wanted = max(1, self._wanted)
         if self._wanted and peers and await self._comet.is_catching_up():
-            self._wait, self._wanted = None, PROVING_BLOCKS
+            self._wait = None
+            self._wanted = PROVING_BLOCKS
         elif self._wanted or voting.has_begun:  # a validator that has begun alone needs the others
             with suppress(ChainUnavailable):  # a full mempool wakes them too
                 self._has_asked = self._has_asked or await self._comet.broadcast(block_request(head.number))

@@ -13,7 +13,8 @@ from veil.cluster.members_chain.files import ChainFiles
 FREE_MIN_BYTES = 64 << 20
 """With less room on the disk the programs are stopped, while they can still close their databases."""
 
-WITHDRAW_BYTES, RETURN_BYTES = 192 << 20, 256 << 20
+WITHDRAW_BYTES = 192 << 20
+RETURN_BYTES = 256 << 20
 """The validator withdraws below the first, so that the others go on, and returns above the second."""
 
 WARNING_BYTES = 1 << 30
@@ -52,7 +53,8 @@ def disk_forecast(files: ChainFiles) -> DiskForecast:
 
     The days with the largest loss and the largest gain are left out: one download is no trend.
     """
-    free_bytes, losses = shutil.disk_usage(files.root).free, []
+    free_bytes = shutil.disk_usage(files.root).free
+    losses = []
     for (earlier_s, before), (later_s, after) in pairwise(_readings(files)):
         losses.append((before - after) * DAY_S / (later_s - earlier_s))
     daily_bytes = statistics.fmean(sorted(losses)[1:-1] or [0])

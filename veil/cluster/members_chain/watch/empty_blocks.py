@@ -31,7 +31,8 @@ class EmptyBlocks:
 
         A new term gets its block at once, so that its coordinators have listened before the next apply.
         """
-        before, self._term = self._term, int(now_s // TERM_S)
+        before = self._term
+        self._term = int(now_s // TERM_S)
         if self._term > max(before, head.time_s // TERM_S):
             return True
         if rested_s < SHORT_PAUSE_S:

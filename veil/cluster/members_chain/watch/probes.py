@@ -43,7 +43,9 @@ class ProbeResults:
 
     def note(self, peers: Sequence[CometPeer], answered: Mapping[str, bool]) -> bool:
         """Records one round of probes. True if a machine answers again while its old, dead connection keeps a new one out."""
-        before, self._failures, is_blocked = self._failures, {}, False
+        before = self._failures
+        self._failures = {}
+        is_blocked = False
         for peer in peers:
             is_quiet = peer.quiet_s >= PROBE_S
             if answered.get(peer.id):

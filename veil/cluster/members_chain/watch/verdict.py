@@ -52,7 +52,8 @@ class BlockWait:
 
     def __init__(self, now_s: float) -> None:
         self._looked_s = now_s
-        self._waited_s = self._voted_s = 0.0
+        self._waited_s = 0.0
+        self._voted_s = 0.0
         self._votes: object = {}
 
     def has_timed_out(self, voting: VotingState, now_s: float, *, has_quorum: bool) -> bool:
@@ -60,5 +61,6 @@ class BlockWait:
         self._waited_s += min(now_s - self._looked_s, STEP_MAX_S)
         self._looked_s = now_s
         if voting.votes != self._votes:
-            self._votes, self._voted_s = voting.votes, self._waited_s
+            self._votes = voting.votes
+            self._voted_s = self._waited_s
         return self._waited_s >= (NO_BLOCK_S if has_quorum else OUT_OF_REACH_S) or self._waited_s - self._voted_s >= NO_VOTE_S

@@ -176,7 +176,9 @@ class Daemon:
         del self._asked[head.call]
 
     async def _carry_out(self, head: Ask | Push | FetchBlob | Locate, payload: bytes) -> tuple[Done, bytes]:
-        status, message, answer = "ok", "", b""
+        status = "ok"
+        message = ""
+        answer = b""
         deadline_s = head.deadline_ms / 1000
         try:
             if isinstance(head, Ask):
@@ -188,9 +190,11 @@ class Daemon:
             else:
                 await self._transfer.fetch(Digest(head.digest), [PeerId(peer) for peer in head.sources], deadline_s)
         except VeilError as error:
-            status, message = error.reason, error.message
+            status = error.reason
+            message = error.message
         except OSError as error:
-            status, message = "MeshUnavailable", f"the blob directory: {error}"
+            status = "MeshUnavailable"
+            message = f"the blob directory: {error}"
         return Done(call=head.call, status=status, message=message), answer
 
     async def _ask(self, head: Ask, payload: bytes, deadline_s: float) -> tuple[str, bytes]:
@@ -200,7 +204,9 @@ class Daemon:
     async def _serve(self, peer: PeerId, head: RequestHead, sealed: bytes) -> PeerReply:
         self._calls += 1
         call = self._calls
-        answered, answers = self._serving[call] = (trio.Event(), [])
+        answered = trio.Event()
+        answers: list[PeerReply] = []
+        self._serving[call] = (answered, answers)
         try:
             message = Serve(call=call, peer=peer, protocol=head.protocol, deadline_ms=head.deadline_ms)
             await self._parent.send(message, sealed)

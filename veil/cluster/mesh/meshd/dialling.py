@@ -27,7 +27,8 @@ SILENCE_MAX_S = 15
 TCP alone waits for a quarter of an hour, and a router that has changed its address, or was restarted, tells neither side.
 """
 
-IDLE_S, IDLE_PROBES_S = 60, 5
+IDLE_S = 60
+IDLE_PROBES_S = 5
 """When TCP begins to probe a silent connection, and how often. Many routers forget one after a few minutes."""
 
 _FAMILIES = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}

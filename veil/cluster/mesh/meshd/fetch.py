@@ -93,7 +93,8 @@ class _Attempt:
         """Downloads the content into ``store``. Raises DigestMismatch, NotFound, LimitExceeded, OSError."""
         with store.resume(self._digest) as receiving:
             await trio.to_thread.run_sync(receiving.catch_up)
-            self._offset = self._asked = receiving.size_bytes
+            self._offset = receiving.size_bytes
+            self._asked = self._offset
             self.resumed = receiving.size_bytes > 0
             async with trio.open_nursery() as nursery:
                 for _ in range(min(SOURCES_AT_ONCE, len(self._sources))):
@@ -166,7 +167,8 @@ class _Attempt:
             limit = min(self._size_bytes, self._offset + AHEAD_MAX * PIECE_MAX_BYTES)
         if self._asked >= limit:
             return None
-        offset, self._asked = self._asked, self._asked + PIECE_MAX_BYTES
+        offset = self._asked
+        self._asked = self._asked + PIECE_MAX_BYTES
         return offset
 
     async def _take(self, wire: Wire, offset: int) -> bytes:

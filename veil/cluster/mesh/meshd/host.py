@@ -91,7 +91,8 @@ class GatedNoise(NoiseTransport):
             conn.stream = QuickTcp(conn.stream.stream)
         reading: Any = ReadAhead(conn)
         secured = await self._gate(await super().secure_inbound(reading))
-        remote, peer = conn.get_remote_address(), _peer_of(secured.get_remote_peer())
+        remote = conn.get_remote_address()
+        peer = _peer_of(secured.get_remote_peer())
         if remote is not None and peer is not None:
             self.handshakes.passed(remote[0], peer)
         return secured
@@ -157,7 +158,8 @@ class Host:
         keys = ed25519_key_pair(seed.reveal())
         self.noise = GatedNoise(keys, noise_privkey=x25519_key_pair().private_key)
         self.noise.allowed = allowed
-        self.handshakes = self.noise.handshakes = HandshakeLimit(time.monotonic, limits or MeshLimits())
+        self.handshakes = HandshakeLimit(time.monotonic, limits or MeshLimits())
+        self.noise.handshakes = self.handshakes
         if limits is not None:
             BoundedYamux.limits = limits
         self.local = True
@@ -321,7 +323,8 @@ class Host:
 
         Raises MeshUnavailable with the reason for each.
         """
-        places, reasons = [], []
+        places = []
+        reasons = []
         for text in addresses:
             try:
                 places.append(parse_place(text))

@@ -57,7 +57,9 @@ The busier the machines, the longer both. With eight connections each, a thousan
 more than k can accuse.
 """
 
-DIRECT_FIRST_S, DIRECT_GROWTH, DIRECT_AGAIN_S = 1.0, 4.0, 300.0
+DIRECT_FIRST_S = 1.0
+DIRECT_GROWTH = 4.0
+DIRECT_AGAIN_S = 300.0
 """The first pause, its growth and the longest pause between dials of a peer that is reached over a neighbour.
 
 Often the peer was only starting, and had not yet read the registry or opened its port; a peer behind NAT stays unreachable.
@@ -125,7 +127,8 @@ class PeerLinks:
         """
         self._nursery = nursery
         gone = self._addresses.keys() - addresses.keys()
-        before, self._addresses = self._addresses, {peer: tuple(texts) for peer, texts in addresses.items()}
+        before = self._addresses
+        self._addresses = {peer: tuple(texts) for peer, texts in addresses.items()}
         for peer in self._addresses.keys() & before.keys():
             if self._addresses[peer] != before[peer]:
                 self.noticed(peer)  # ends the pause before the next dial
@@ -170,7 +173,8 @@ class PeerLinks:
         if attempt is None or attempt.over.is_set():
             if self._nursery is None:
                 raise MeshUnavailable(f"{peer_id_text(peer)}: no node is registered yet")
-            attempt = self._attempts[peer] = _Attempt()
+            attempt = _Attempt()
+            self._attempts[peer] = attempt
             self._nursery.start_soon(self._reach, peer, attempt)
         await attempt.over.wait()
         if attempt.began_s >= asked_s and not self._host.connected(peer):
@@ -201,7 +205,8 @@ class PeerLinks:
         self._brought.add(peer)
 
     async def _keep(self, peer: PeerId, scope: trio.CancelScope) -> None:
-        pause_s, met = RETRY_MIN_S, False
+        pause_s = RETRY_MIN_S
+        met = False
         with scope:
             if self._me > peer:
                 await trio.sleep(COURTESY_S + COURTESY_PER_PEER_S * len(self._addresses))
@@ -211,7 +216,8 @@ class PeerLinks:
                     began_s = trio.current_time()
                     await self._until_disconnected(peer)
                     if trio.current_time() - began_s > SETTLED_S:
-                        pause_s, met = RETRY_MIN_S, True
+                        pause_s = RETRY_MIN_S
+                        met = True
                 except MeshUnavailable:
                     # A caller that asks for the peer gets the reason. This task only tries again.
                     self.on_unreachable(peer)
@@ -244,14 +250,16 @@ class PeerLinks:
 
     async def _go_direct(self, peer: PeerId) -> None:
         """Dials for as long as ``peer`` is reached over a neighbour: after growing pauses, and when it has new addresses."""
-        pause_s, tried = DIRECT_FIRST_S, self.registered(peer)
+        pause_s = DIRECT_FIRST_S
+        tried = self.registered(peer)
         while True:
             with trio.move_on_after(pause_s * self._rng.uniform(0.5, 1.0)):
                 while self._host.is_relayed(peer) and self.registered(peer) == tried:
                     await self._until_changed(peer)
             if not self._host.is_relayed(peer):
                 return
-            pause_s, tried = min(DIRECT_AGAIN_S, pause_s * DIRECT_GROWTH), self.registered(peer)
+            pause_s = min(DIRECT_AGAIN_S, pause_s * DIRECT_GROWTH)
+            tried = self.registered(peer)
             with contextlib.suppress(MeshUnavailable):
                 await self.dial(peer)
                 self._brought.discard(peer)

@@ -74,7 +74,8 @@ class BoundedYamux(Yamux):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        self.streams_lock, self._write_lock = QuickLock(), QuickLock()
+        self.streams_lock = QuickLock()
+        self._write_lock = QuickLock()
         self._later, self._due = trio.open_memory_channel[tuple[bytes, YamuxStream | None]](math.inf)
         """The frames that no task waits for, each with the stream that ends with it."""
         self._reader: trio.lowlevel.Task | None = None
@@ -99,7 +100,8 @@ class BoundedYamux(Yamux):
         """
         if self._examined:
             return
-        self._examined, self._ping_event = True, trio.Event()
+        self._examined = True
+        self._ping_event = trio.Event()
         self._later.send_nowait((struct.pack(yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_PING, yamux.FLAG_SYN, 0, 0), None))
         with trio.move_on_after(ECHO_TIMEOUT_S) as waiting:
             await self._ping_event.wait()
@@ -165,7 +167,10 @@ class BoundedYamux(Yamux):
 
     def give_up(self, stream: YamuxStream) -> None:
         """Ends ``stream`` at once, also for a task that reads it. The peer is told when the connection takes another frame."""
-        stream.closed = stream.send_closed = stream.recv_closed = stream.reset_received = True
+        stream.closed = True
+        stream.send_closed = True
+        stream.recv_closed = True
+        stream.reset_received = True
         if stream.stream_id in self.stream_events:
             self.stream_events[stream.stream_id].set()
         self._finalize_stream_locked(stream, fully_closed=False)

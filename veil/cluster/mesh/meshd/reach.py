@@ -37,7 +37,9 @@ TRY_TIMEOUT_S = 6.0
 """How long the trial of one address may take, with TCP and Noise."""
 
 ANSWER_TIMEOUT_S = ADDRESSES_MAX * TRY_TIMEOUT_S + 5.0
-TRIES_BURST, TRIES_PER_S, PEERS_MAX = 4.0, 1 / 30, 4096
+TRIES_BURST = 4.0
+TRIES_PER_S = 1 / 30
+PEERS_MAX = 4096
 """How often one peer has its addresses tried."""
 
 
@@ -99,7 +101,8 @@ class Announcer:
 
     async def _ask_some(self) -> float:
         """Asks neighbours to try this node's addresses. Returns after how many seconds to ask again."""
-        neighbours, report = self._host.neighbours(), self._reported
+        neighbours = self._host.neighbours()
+        report = self._reported
         if report is None or not report.addresses:
             return 0.0
         asked = self._rng.sample(neighbours, min(ASKED, len(neighbours)))

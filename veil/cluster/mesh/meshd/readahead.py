@@ -47,9 +47,11 @@ class ReadAhead:
     async def read(self, n: int | None = None) -> bytes:
         """Returns up to ``n`` bytes; none at the end."""
         if self._given == len(self._data):
-            self._data, self._given = await self._connection.read(READ_BYTES), 0
+            self._data = await self._connection.read(READ_BYTES)
+            self._given = 0
         end = len(self._data) if n is None else min(self._given + n, len(self._data))
-        part, self._given = self._data[self._given : end], end
+        part = self._data[self._given : end]
+        self._given = end
         return part
 
     def __getattr__(self, name: str) -> Any:
@@ -83,7 +85,8 @@ class BufferedSession(SecureSession):
             raise ConnectionClosedError("Connection closed")
         if n is None or len(part) == n:
             return part
-        parts, missing = [part], n - len(part)
+        parts = [part]
+        missing = n - len(part)
         while missing and (part := await self._cut(missing)):
             parts.append(part)
             missing -= len(part)
@@ -96,7 +99,9 @@ class BufferedSession(SecureSession):
     async def _cut(self, n: int | None) -> bytes:
         """Returns up to ``n`` bytes of one message."""
         if self._given == len(self._message):
-            self._message, self._given = await self.conn.read_msg(), 0
+            self._message = await self.conn.read_msg()
+            self._given = 0
         end = len(self._message) if n is None else min(self._given + n, len(self._message))
-        part, self._given = self._message[self._given : end], end
+        part = self._message[self._given : end]
+        self._given = end
         return part

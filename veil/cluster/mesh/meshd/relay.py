@@ -33,7 +33,9 @@ CIRCUITS_PER_PEER_MAX = 32
 """How many relayed connections one neighbour may have here. In a cluster with more members behind NAT, others relay as well."""
 
 CIRCUITS_MAX = 256
-ASKED_BURST, ASKED_PER_S, PEERS_MAX = 64, 2.0, 4096
+ASKED_BURST = 64
+ASKED_PER_S = 2.0
+PEERS_MAX = 4096
 """These limit one neighbour's requests: each costs two streams here, and a dial elsewhere."""
 
 

@@ -132,7 +132,8 @@ class Transfer:
                     await wire.read_exactly(put.size_bytes)
             await wire.write(BlobReply(status="full"))
             return
-        kept, missing_bytes = False, put.size_bytes
+        kept = False
+        missing_bytes = put.size_bytes
         try:
             wait_s = self._pushed.spend(wire.peer, put.size_bytes)
             if put.size_bytes > INLINE_MAX_BYTES:
@@ -189,7 +190,8 @@ async def _send(wire: Wire, file: IO[bytes], size_bytes: int, *, head: bytes = b
             raise MeshUnavailable("a blob's file became shorter while it was sent")
         with stall_guard():
             await wire.write_bytes(head + chunk)
-        head, left = b"", left - len(chunk)
+        head = b""
+        left = left - len(chunk)
 
 
 async def _receive(wire: Wire, receiving: Receiving, size_bytes: int) -> None:

@@ -107,7 +107,8 @@ class Prober:
         """Probes ``entry`` now, unless that is going on already, or it is too early to have met."""
         if not self._has_met(entry, now_s) or any(probe.entry is entry for probe in self._probes.values()):
             return
-        sequence, preset = self._next(), self._preset.towards(is_small=entry.is_small)
+        sequence = self._next()
+        preset = self._preset.towards(is_small=entry.is_small)
         ends_s = now_s + self._awareness.scale(preset.probe_interval_s)
         self._probes[sequence] = _Probe(entry=entry, ends_s=ends_s)
         self._send(entry.peer, SwimFrame(kind="ping", sequence=sequence))

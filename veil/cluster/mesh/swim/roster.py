@@ -193,7 +193,8 @@ class Roster:
         """
         try:
             claim = self._signatory.read(signed)
-            author, subject = PeerId(signed.signer), PeerId(claim.peer)
+            author = PeerId(signed.signer)
+            subject = PeerId(claim.peer)
             if author not in self._entries and author != self.me:
                 self.refused += 1
                 return None

@@ -113,7 +113,8 @@ class Swim:
         entry = self.roster.get(sender)
         if entry is None or self._left:
             return []
-        entry.met, entry.direct = True, "heard"
+        entry.met = True
+        entry.direct = "heard"
         for signed in frame.claims:
             self._receive_claim(signed, now_s)
         if frame.kind in ("ack", "nack"):
@@ -147,7 +148,8 @@ class Swim:
         """
         entry = self.roster.get(peer)
         if entry is not None and not self._left:
-            entry.link, entry.direct = "up", "heard"
+            entry.link = "up"
+            entry.direct = "heard"
             if self._me < peer:
                 self._send_whole_state(peer, "pull")
         return self._drain(now_s)
@@ -215,7 +217,8 @@ class Swim:
 
     def _apply(self, entry: RosterEntry, claim: Statement, signed: Signed, now_s: float) -> None:
         """Applies a claim that :meth:`Roster.verify_if_new` found to be new."""
-        before, author = entry.member(), PeerId(signed.signer)
+        before = entry.member()
+        author = PeerId(signed.signer)
         self._news.add(entry.peer, claim.kind, author, signed)
         if claim.kind in ("alive", "left"):
             entry.renew(claim, signed)
@@ -232,7 +235,8 @@ class Swim:
     def _count_accusation(self, entry: RosterEntry, claim: Statement, author: PeerId, signed: Signed, now_s: float) -> None:
         (entry.suspects if claim.kind == "suspect" else entry.deaths)[author] = signed
         if self.roster.is_dead(entry):
-            entry.state, entry.suspicion = PeerState.DEAD, None
+            entry.state = PeerState.DEAD
+            entry.suspicion = None
             return
         accusers = len(entry.suspects.keys() | entry.deaths.keys())
         if entry.suspicion is None:
@@ -262,7 +266,8 @@ class Swim:
             before = entry.member()
             entry.direct = "silent" if entry.direct == "asked" else entry.direct
             if self.roster.is_dead(entry):
-                entry.state, entry.suspicion = PeerState.DEAD, None
+                entry.state = PeerState.DEAD
+                entry.suspicion = None
                 self._report_change(entry, before, now_s)
             else:
                 self._watch(entry, suspicion, now_s)
@@ -386,7 +391,8 @@ class Swim:
         if self._news and not self._gossiping and not self._left:
             self._gossiping = True
             self._timers.at(now_s + self.awareness.scale(self._preset.gossip_interval_s), self._gossip)
-        effects, self._effects = self._effects, []
+        effects = self._effects
+        self._effects = []
         return effects
 
 

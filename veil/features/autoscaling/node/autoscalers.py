@@ -115,18 +115,22 @@ class Autoscalers:
         """Decides for one autoscaler after the other, because they share the namespace's budget."""
         if not self._statuses.acts(namespace):
             return
-        autoscalers, previous = self._store.list(KIND, namespace), self._states[namespace]
+        autoscalers = self._store.list(KIND, namespace)
+        previous = self._states[namespace]
         statuses = [autoscaler.get("status") or {} for autoscaler in autoscalers]
         statuses += [self._budgets[namespace].to_status(now_s)] if namespace in self._budgets else []
         self._budgets[namespace] = GrowthBudget.of(statuses, self._view.policy().replicas_per_hour, now_s)
-        self._states[namespace], steps, promised = {}, [], 0
+        self._states[namespace] = {}
+        steps = []
+        promised = 0
         for autoscaler in autoscalers:
             target = target_of(autoscaler, autoscalers, self._store.find("Workload", namespace, target_name(autoscaler)))
             if not isinstance(target, ScaleTarget):
                 self._show(autoscaler, target, {}, now_s)
                 continue
             uids = autoscaler["metadata"]["uid"], target.workload["metadata"]["uid"]
-            state = self._states[namespace][uids] = previous.get(uids) or _ScalerState(_initial_history(autoscaler))
+            state = previous.get(uids) or _ScalerState(_initial_history(autoscaler))
+            self._states[namespace][uids] = state
             steps.append(step := self._decide(autoscaler, target, state, used, promised, now_s))
             promised += max(0, step.change) if step.is_counted else 0
         await asyncio.gather(*(self._carry_out(step, now_s) for step in steps))
@@ -136,7 +140,8 @@ class Autoscalers:
     ) -> _ScalingStep:
         """Decides for one autoscaler. ``promised`` counts the replicas that the namespace's others are about to add."""
         workload = target.workload
-        namespace, replicas = workload["metadata"]["namespace"], workload["spec"]["replicas"]
+        namespace = workload["metadata"]["namespace"]
+        replicas = workload["spec"]["replicas"]
         is_counted, has_other_nodes = self._limits_on(workload)
         if state.unsure is not None and state.unsure[1] == replicas:
             self._note_step(namespace, state, replicas - state.unsure[0], is_counted, now_s)
@@ -155,7 +160,8 @@ class Autoscalers:
             room=room if is_limited else None,
         )
         decision = decide(autoscaler["spec"], observed, state.history, now_s)
-        state.history, state.counts = decision.history, counts_of(instances, figures, now_s)
+        state.counts = counts_of(instances, figures, now_s)
+        state.history = decision.history
         return _ScalingStep(autoscaler, workload, state, decision, is_counted)
 
     def _limits_on(self, workload: Obj) -> tuple[bool, bool]:
@@ -164,7 +170,8 @@ class Autoscalers:
         on_chain = find_workload(self._view, workload_id)
         if on_chain is None or not self._view.policy().replicas_per_hour:
             return False, True
-        candidates, strangers = eligible_nodes(self._view, on_chain.envelope), strangers_of(self._view, workload_id)
+        candidates = eligible_nodes(self._view, on_chain.envelope)
+        strangers = strangers_of(self._view, workload_id)
         return bool(candidates & strangers), bool(candidates - strangers)
 
     def _note_step(self, namespace: str, state: _ScalerState, change: int, is_counted: bool, now_s: float) -> None:
@@ -173,7 +180,8 @@ class Autoscalers:
             self._budgets[namespace] = self._budgets[namespace].spend(change, now_s)
 
     async def _carry_out(self, step: _ScalingStep, now_s: float) -> None:
-        decision, verdicts = step.decision, dict(step.decision.verdicts)
+        decision = step.decision
+        verdicts = dict(step.decision.verdicts)
         fields: Obj = {"currentReplicas": step.workload["spec"]["replicas"], "desiredReplicas": decision.replicas}
         fields |= {"currentMetrics": list(decision.current_metrics)} if decision.current_metrics else {}
         if step.change:
@@ -182,7 +190,8 @@ class Autoscalers:
         self._show(step.autoscaler, verdicts, fields, now_s)
 
     async def _write(self, step: _ScalingStep, now_s: float) -> ScalingVerdict:
-        workload, replicas = step.workload, step.decision.replicas
+        workload = step.workload
+        replicas = step.decision.replicas
         try:
             await self._apply(Admitted.of({**workload, "spec": {**workload["spec"], "replicas": replicas}}), workload)
         except VeilError as error:

@@ -112,13 +112,15 @@ class AutoscalerStatuses:
             log.info("%s does not report the status of the autoscalers in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
         for autoscaler in self._store.list(KIND, namespace):
-            status, current = reported.get(object_of(autoscaler)), autoscaler.get("status") or {}
+            status = reported.get(object_of(autoscaler))
+            current = autoscaler.get("status") or {}
             if not status or status == current:
                 continue
             if any("status" in error.absolute_path for error in schema_errors({**autoscaler, "status": status}, KIND)):
                 log.warning("%s reports an invalid status for an autoscaler in %s", peer_id_text(peer)[-8:], namespace)
                 continue
-            theirs, ours = status.get("lastScaleTime", ""), current.get("lastScaleTime", "")
+            theirs = status.get("lastScaleTime", "")
+            ours = current.get("lastScaleTime", "")
             if theirs > ours or (theirs == ours and self._acting(namespace) == peer):
                 self.show(autoscaler, status)
 

@@ -72,7 +72,8 @@ def copy_to_restore(backups: ClaimBackups, at: str, *, confirmed: bool) -> Liste
 
 def _objection(backups: ClaimBackups, copy: ListedCopy, *, is_named: bool) -> str:
     """Returns what speaks against a backup. Where nothing can be lost, only a choice that the user did not make is doubted."""
-    has_data, is_emptied = backups.has_files or backups.is_waiting, backups.fuller_than(copy) is not None
+    has_data = backups.has_files or backups.is_waiting
+    is_emptied = backups.fuller_than(copy) is not None
     if not copy.size_bytes and has_data:
         return "is empty, and would take the place of data"
     if is_emptied and (has_data or not is_named):
@@ -116,7 +117,8 @@ def _time_s(text: str) -> float:
 
 def claims_sharing_node(name: str, workloads: Sequence[Obj]) -> set[str]:
     """Returns the PersistentVolumeClaims that have to be on one node with ``name``, because replicas have them together."""
-    together, added = set[str](), {name}
+    together = set[str]()
+    added = {name}
     while added:
         together |= added
         neighbours: set[str] = set()

@@ -84,7 +84,8 @@ class BackupJobs:
         A job may replace the data until it has ended. If it did so while it was being stopped, its order starts it again.
         """
         job = self._jobs.get(key := (stop.claim.namespace, stop.id))
-        has_replaced, has_ended = self._has_replaced(stop.claim, stop.id), job is None or job.task.done()
+        has_replaced = self._has_replaced(stop.claim, stop.id)
+        has_ended = job is None or job.task.done()
         if job is not None and job.task.cancelling():
             if has_ended:
                 del self._jobs[key]
@@ -113,7 +114,8 @@ class BackupJobs:
         conflicting = [job for job in running if job.claim == order.claim and "list" not in (job.action, order.action)]
         if conflicting and order.action == "copy":
             raise Conflict(f"a {conflicting[0].action} of this claim is running", hint="try again when it has ended")
-        job = self._jobs[order.claim.namespace, order.id] = _Job(order.claim, order.action, self._clock.monotonic_s())
+        job = _Job(order.claim, order.action, self._clock.monotonic_s())
+        self._jobs[order.claim.namespace, order.id] = job
         job.task = asyncio.create_task(self._run(job, sender, order, conflicting), name=f"{order.action} of {order.name}")
         return job
 

@@ -37,7 +37,8 @@ class BackupLedger:
 
     def require_order(self, claim: BackedClaim, order: RestoreOrder) -> None:
         """Raises Conflict unless the chain has the claim's ``order`` at this step. Another home node may have gone on with it."""
-        record, current = self._store.find(RECORD, claim.namespace, state_name(claim.name)), state_of(claim, self._store).restore
+        record = self._store.find(RECORD, claim.namespace, state_name(claim.name))
+        current = state_of(claim, self._store).restore
         is_same = current is not None and (current.id, current.phase, current.released) == (order.id, order.phase, order.released)
         if record is None or not is_same or not self._is_newest(record):
             raise Conflict(f"another home node has changed the record of {claim.name}")
@@ -47,7 +48,8 @@ class BackupLedger:
 
         async def write() -> None:
             self._require_claim(claim)  # a later claim of that name has the same record
-            name, before = state_name(claim.name), state_of(claim, self._store)
+            name = state_name(claim.name)
+            before = state_of(claim, self._store)
             if (after := change(before)) != before:
                 live = self._store.find(RECORD, claim.namespace, name)
                 self._store_at_once(await self._apply(Admitted.of(as_record(claim.namespace, name, after)), live))

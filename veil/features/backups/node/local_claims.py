@@ -130,7 +130,8 @@ class LocalClaims:
         if self._guests is None:
             yield
             return
-        holder, as_guest = f"job {id(order)}", order.action == "restore" and not own and self._guests.is_wanted
+        holder = f"job {id(order)}"
+        as_guest = order.action == "restore" and not own and self._guests.is_wanted
         try:
             await self._guests.hold(holder, [self.directory(order.claim)], as_guest=as_guest)
             yield

@@ -83,7 +83,8 @@ class BackupOrders:
 
     def order(self, claim: BackedClaim, action: Action, *, copy: str = "", id: bytes = b"") -> BackupOrder:
         """Returns an order for the claim as it is now. Raises NotFound, InvalidInput."""
-        rule, secret = claim.rule, self._store.find("Secret", claim.namespace, claim.rule.secret)
+        rule = claim.rule
+        secret = self._store.find("Secret", claim.namespace, claim.rule.secret)
         if rule.problem and action == "copy":
             raise InvalidInput(rule.problem)
         if secret is None or not secret.get("spec"):
@@ -117,7 +118,9 @@ class BackupOrders:
         Once ``is_unwanted``, the node is asked to stop. The answer then ``is_stopped``, or else the job has gone on to its end.
         Raises Conflict, Forbidden, MeshUnavailable if that node cannot be asked.
         """
-        silences, name, may_stop = 0, self.name_at(place), self.can_stop(place)
+        silences = 0
+        name = self.name_at(place)
+        may_stop = self.can_stop(place)
         while True:
             stops = may_stop and is_unwanted()
             try:
@@ -164,7 +167,8 @@ class BackupOrders:
         return holder
 
     async def _ask(self, holder: DataHolder, request: BackupOrder | BackupStop) -> BackupAnswer:
-        peer, payload = holder.peer, encode(request)
+        peer = holder.peer
+        payload = encode(request)
         if peer == self._mesh.peer_id:
             return decode(await self._serve_locally(peer, payload), BackupAnswer)
         if isinstance(request, BackupStop) or self.can_stop(place_of(peer)):

@@ -109,7 +109,8 @@ class Restores:
 
     def _open_order(self, claim: BackedClaim) -> RestoreOrder:
         """Returns the claim's own restore order if that has no result yet. Raises Conflict otherwise."""
-        order, hint = state_of(claim, self._store).restore, f"`veil get pvc {claim.name} -o yaml` shows the last restore"
+        order = state_of(claim, self._store).restore
+        hint = f"`veil get pvc {claim.name} -o yaml` shows the last restore"
         if order is not None and order.phase == "Restoring":
             return order
         for other in backed_claims(self._store, claim.namespace):
@@ -206,7 +207,8 @@ class Restores:
         report_step("keeping programs from starting")
         for affected in self._claims_of_order(claim, order):
             await self._ledger.steer(affected, check=partial(self._ledger.require_order, claim, order), held=True)
-        place, notes = await self._wait_for_node(claim, order, report_step), list(order.notes)
+        place = await self._wait_for_node(claim, order, report_step)
+        notes = list(order.notes)
         cancelled = replace(order, phase="Failed", cancelled=True, message="it was cancelled, and the data is as it was")
         if place is None:
             return cancelled

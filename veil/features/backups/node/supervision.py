@@ -97,7 +97,8 @@ class BackupSupervision:
         await cancel_and_wait(*tasks)
 
     def _start_due_job(self, claim: BackedClaim) -> None:
-        key, state = _key(claim), state_of(claim, self._store)
+        key = _key(claim)
+        state = state_of(claim, self._store)
         if state.is_restoring:
             if not _is_running(self._restoring.get(key)):
                 self._restoring[key] = _follow(claim, lambda job: self._restores.carry_out(claim, job.report_step))
@@ -135,7 +136,9 @@ class BackupSupervision:
 
     def report(self, namespace: str, name: str) -> Obj:
         claim = self._claim(namespace, name)
-        state, job, restoring = state_of(claim, self._store), self._copying.get(_key(claim)), self._restoring.get(_key(claim))
+        state = state_of(claim, self._store)
+        job = self._copying.get(_key(claim))
+        restoring = self._restoring.get(_key(claim))
         report = {"apiVersion": API_VERSION, "kind": "BackupReport", "namespace": namespace, "claim": name}
         report_of_job = job and {"done": job.task.done(), "step": job.step, "error": job.error, "notes": [*job.notes]}
         return report | {
@@ -165,7 +168,8 @@ class BackupSupervision:
             why = error_text(error)
         except TimeoutError:
             why = f"no answer within LIST_WAIT_S={LIST_WAIT_S:g} seconds"
-        state, note = state_of(claim, self._store), f"the repository was not read, so these are the recorded backups: {why}"
+        state = state_of(claim, self._store)
+        note = f"the repository was not read, so these are the recorded backups: {why}"
         return make_backups(copies=state.copies, earlier=state.earlier, has_files=bool(claim.place), note=note)
 
     def copy_now(self, namespace: str, name: str) -> Obj:

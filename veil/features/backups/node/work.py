@@ -89,7 +89,8 @@ class ClaimWork:
             claim = await self._claims.to_list(order.claim, repository, sender)
             listed = _result(order, await self._engine.copies(claim, own=own))
             return msgspec.structs.replace(listed, is_empty=await self._claims.is_empty(order.claim))
-        namespace, is_restore = order.claim.namespace, order.action == "restore"
+        namespace = order.claim.namespace
+        is_restore = order.action == "restore"
         check_claim = partial(self._claims.to_work_on, order.claim, repository, held=is_restore)
         await check_claim()
         if is_restore:
@@ -145,7 +146,8 @@ class ClaimWork:
         report_step("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
         report_step("fetching the backup")
-        directory, progress = claim.directory, partial(_report_bytes, report_step, "fetching the backup")
+        directory = claim.directory
+        progress = partial(_report_bytes, report_step, "fetching the backup")
         await asyncio.to_thread(note_restore, directory, order.id)
         old = await asyncio.to_thread(place_aside, directory, int(self._clock.now_s() * 1000))
         restoring = asyncio.ensure_future(

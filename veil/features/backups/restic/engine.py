@@ -70,7 +70,8 @@ class BackupEngine:
         """
         if not 1 <= keep <= SNAPSHOTS_MAX or not SERIES.fullmatch(series):
             raise InvalidInput(f"cannot keep {keep} backups of the series {series!r}", hint=f"keep 1 to {SNAPSHOTS_MAX}")
-        repository, directory = claim.repository, claim.directory
+        repository = claim.repository
+        directory = claim.directory
         async with self._turn(repository):
             if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
                 raise BackupFailed(BackupReason.NO_DATA, "the claim has no directory on this node")
@@ -100,7 +101,8 @@ class BackupEngine:
 
         ``size_bytes`` is the claim's size. What was in the directory is removed, or moved to ``old``: a free name on its disk.
         """
-        repository, directory = claim.repository, claim.directory
+        repository = claim.repository
+        directory = claim.directory
         async with self._turn(repository), self._session(repository, self._settings.timeout_s, own=own) as session:
             copy = chosen(await _copies(session), at_s=at_s, copy_id=copy_id)
             return await restore_copy(
@@ -120,7 +122,9 @@ class BackupEngine:
     async def _session(
         self, repository: ClaimRepository, timeout_s: int, *, own: bool, create: bool = False
     ) -> AsyncIterator[ResticSession]:
-        settings, scratch, folder = self._settings, None, None
+        settings = self._settings
+        scratch = None
+        folder = None
         try:
             async with asyncio.timeout(timeout_s):
                 if isinstance(repository.place, FolderPlace):

@@ -30,7 +30,8 @@ def parent_of(root: Path, parts: Sequence[str]) -> Iterator[tuple[int, str]]:
     handle = os.open(root, _DIRECTORY)
     try:
         for name in parts[:-1]:
-            above, handle = handle, os.open(name, _DIRECTORY, dir_fd=handle)
+            above = handle
+            handle = os.open(name, _DIRECTORY, dir_fd=handle)
             os.close(above)
         yield handle, parts[-1] if parts else "."
     finally:
@@ -54,7 +55,8 @@ def altered_links(root: Path) -> list[str]:
 
     That restic stores U+FFFD for each such byte, and its list of a backup has no targets. Blocks.
     """
-    links, waiting = [], [str(root)]
+    links = []
+    waiting = [str(root)]
     while waiting:
         with contextlib.suppress(OSError), os.scandir(waiting.pop()) as entries:
             for entry in entries:

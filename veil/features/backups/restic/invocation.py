@@ -9,8 +9,13 @@ from veil.base.settings.groups import BackupSettings
 from veil.features.backups.restic.relay import INSIDE
 from veil.features.backups.restic.repositories import ClaimRepository, S3Place, SftpPlace
 
-RESTIC, SSH, AUTHORITIES = "/veil/restic", "/veil/ssh", "/veil/authorities"
-DATA, REPOSITORY, TARGET, CACHE = "/data", "/repository", "/restored", "/cache"
+RESTIC = "/veil/restic"
+SSH = "/veil/ssh"
+AUTHORITIES = "/veil/authorities"
+DATA = "/data"
+REPOSITORY = "/repository"
+TARGET = "/restored"
+CACHE = "/cache"
 
 SSH_LOG = "/log/ssh"
 """Where ssh says why it failed. restic passes on its standard error, but may end before it has."""
@@ -18,7 +23,10 @@ SSH_LOG = "/log/ssh"
 THREADS = 2
 """How many processors restic uses at most."""
 
-_PASSWORD, _KEY, _KNOWN_HOSTS, _CA = "/veil/password", "/veil/key", "/veil/known_hosts", "/veil/ca.crt"
+_PASSWORD = "/veil/password"  # noqa: S105 - a path
+_KEY = "/veil/key"
+_KNOWN_HOSTS = "/veil/known_hosts"
+_CA = "/veil/ca.crt"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +40,8 @@ class ResticInvocation:
 
 def invocation(repository: ClaimRepository, settings: BackupSettings) -> ResticInvocation:
     """Returns how restic reaches ``repository`` within the node's limits."""
-    place, rate = repository.place, str(settings.mib_per_s * 1024)
+    place = repository.place
+    rate = str(settings.mib_per_s * 1024)
     options = ["--limit-upload", rate, "--limit-download", rate] if settings.mib_per_s else []
     files = {_PASSWORD: repository.password, "/etc/hosts": "127.0.0.1 localhost\n"}
     environment = {

@@ -113,7 +113,8 @@ class ResticProcess:
 
     def _note_complaint(self, printed: bytes) -> None:
         """Keeps a line of standard error, and counts it towards RETRIES_MAX if it reports a retry."""
-        line, lines = printed.decode(errors="replace").rstrip()[:COMPLAINT_MAX_CHARS], self._outcome.complaints
+        line = printed.decode(errors="replace").rstrip()[:COMPLAINT_MAX_CHARS]
+        lines = self._outcome.complaints
         if len(lines) >= COMPLAINTS_MAX:
             self._outcome.cut = True
             lines.pop()
@@ -127,7 +128,8 @@ class ResticProcess:
 
     async def _keep_watch(self, pid: int) -> None:
         clock = asyncio.get_running_loop().time
-        read_bytes, since_s = 0, clock()
+        read_bytes = 0
+        since_s = clock()
         while True:
             await asyncio.sleep(WATCH_PERIOD_S)
             await asyncio.to_thread(self._watch)
@@ -138,7 +140,8 @@ class ResticProcess:
                 self._given_up = True
                 return
             if (now_bytes := await asyncio.to_thread(_read_bytes, pid)) >= read_bytes + PROGRESS_BYTES:
-                read_bytes, since_s = now_bytes, clock()
+                read_bytes = now_bytes
+                since_s = clock()
                 if self._retries < RETRIES_MAX:  # the limit may have been reached during the await
                     self._retries = 0
             elif clock() - since_s > self._stall_s:

@@ -99,13 +99,15 @@ class RepositoryRelay:
         return match[1].decode()
 
     async def _connect(self, name: str) -> _Streams:
-        port, reason = self._place.port, "it has no address"
+        port = self._place.port
+        reason = "it has no address"
         try:
             addresses = await asyncio.to_thread(self._hosts.addresses_of, Server(name), port)
         except Forbidden as refusal:
             raise BackupFailed(BackupReason.FORBIDDEN, refusal.message, hint=refusal.hint) from refusal
         except OSError as error:
-            addresses, reason = [], f"its name is not known ({error.strerror or error})"
+            addresses = []
+            reason = f"its name is not known ({error.strerror or error})"
         for address in addresses[:ADDRESSES_MAX]:
             try:
                 return await asyncio.wait_for(asyncio.open_connection(address, port), CONNECT_TIMEOUT_S)  # noqa: TID251 - an address that veil.base.outbound admits

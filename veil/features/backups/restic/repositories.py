@@ -19,7 +19,11 @@ KEY_LEAST = 20
 VALUE_MAX = 32768
 """How many characters a value may have: some certificates, or the known hosts of some servers."""
 
-PLACE, PASSWORD, SSH_KEY, KNOWN_HOSTS, CA = "RESTIC_REPOSITORY", "RESTIC_PASSWORD", "ssh-privatekey", "known_hosts", "ca.crt"
+PLACE = "RESTIC_REPOSITORY"
+PASSWORD = "RESTIC_PASSWORD"  # noqa: S105 - a name
+SSH_KEY = "ssh-privatekey"
+KNOWN_HOSTS = "known_hosts"
+CA = "ca.crt"
 S3_LOGIN = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 S3_OPTIONAL = ("AWS_SESSION_TOKEN", "AWS_DEFAULT_REGION")
 KEYS = (PLACE, PASSWORD, *S3_LOGIN, *S3_OPTIONAL, CA, SSH_KEY, KNOWN_HOSTS)
@@ -149,7 +153,8 @@ def _s3(match: re.Match[str], values: Mapping[str, str]) -> S3Place:
 
 
 def _sftp(match: re.Match[str], values: Mapping[str, str]) -> SftpPlace:
-    host, port = _host(match), _port(match, 22)
+    host = _host(match)
+    port = _port(match, 22)
     key = _required(values, SSH_KEY, "add a private key without a passphrase to the Secret")
     if not re.match(r"-----BEGIN [A-Z ]*PRIVATE KEY-----", key):
         raise _invalid(f"{SSH_KEY} is no private key", "give the file that ssh-keygen wrote, not the one that ends in .pub")

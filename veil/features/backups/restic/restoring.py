@@ -118,7 +118,8 @@ def _watch(
 
     The listing may lie, so the watch measures what is written.
     """
-    loop, reserve_bytes = asyncio.get_running_loop(), 0 if in_share else session.settings.free_mib << 20
+    loop = asyncio.get_running_loop()
+    reserve_bytes = 0 if in_share else session.settings.free_mib << 20
     needs = f"{listing.least_bytes / (1 << 20):.1f} MiB"
     too_large = BackupFailed(BackupReason.TOO_LARGE, f"the backup takes more than the claim's {size_bytes / (1 << 20):g} MiB")
     disk_full = BackupFailed(

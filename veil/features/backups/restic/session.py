@@ -52,7 +52,8 @@ class ResticSession:
 
         ``directories``: what else restic sees, each with whether it may write there. ``file_bytes``: how large a file may get.
         """
-        place, call = self.repository.place, invocation(self.repository, self.settings)
+        place = self.repository.place
+        call = invocation(self.repository, self.settings)
         mounts = dict(directories or {})
         restores = arguments[0] == "restore"
         if self.folder:

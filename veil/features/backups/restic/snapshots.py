@@ -14,7 +14,8 @@ import msgspec
 
 from veil.features.backups.restic.failures import BackupFailed, BackupReason
 
-PROVEN, UNPROVEN = "veil", "veil-unproven"
+PROVEN = "veil"
+UNPROVEN = "veil-unproven"
 
 SNAPSHOTS_MAX = 1000
 """The most snapshots that an order may keep; an annotation allows fewer. Each check reads the directories of all of them."""
@@ -127,7 +128,8 @@ def before_losses(copies: Sequence[C]) -> list[C]:
 
     The newest comes first. Each is EMPTIED_FACTOR times as large as the one before it, so they are few.
     """
-    large, later_bytes = [], copies[-1].size_bytes if copies else 0
+    large = []
+    later_bytes = copies[-1].size_bytes if copies else 0
     for backup in reversed(copies):
         if backup.size_bytes > EMPTIED_FACTOR * later_bytes:
             large.append(backup)
@@ -142,7 +144,8 @@ def backups_to_keep(copies: Sequence[StoredBackup], new: StoredBackup, keep: int
     for backup in others:
         if backup.series != new.series:
             last_by_series.setdefault(backup.series, backup)
-    lasts, ordered = [new, *list(last_by_series.values())[:EARLIER_SERIES]], [*reversed(others), new]
+    lasts = [new, *list(last_by_series.values())[:EARLIER_SERIES]]
+    ordered = [*reversed(others), new]
     staying = {*lasts, *others[: keep - 1], *before_losses(ordered)}
     for last in lasts:
         staying.update(before_losses([backup for backup in ordered if backup.series == last.series]))

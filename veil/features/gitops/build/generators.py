@@ -96,8 +96,10 @@ class _Generator:
 
     def generate(self) -> BuiltObject:
         """Raises InvalidInput, ManifestInvalid and NotFound."""
-        entry, origin = self._entry, self._kustomization.origin(self._path)
-        general, own = self._kustomization.get("generatorOptions") or {}, entry.get("options") or {}
+        entry = self._entry
+        origin = self._kustomization.origin(self._path)
+        general = self._kustomization.get("generatorOptions") or {}
+        own = entry.get("options") or {}
         metadata = {key: entry[key] for key in ("name", "namespace") if entry.get(key)}
         for part in ("labels", "annotations"):
             if notes := {**(general.get(part) or {}), **(own.get(part) or {})}:

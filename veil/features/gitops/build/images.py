@@ -37,7 +37,8 @@ def with_image(obj: BuiltObject, change: dict[str, Any], origin: Origin) -> tupl
 
 def _changed(image: ImageName, change: dict[str, Any]) -> ImageName:
     """Applies one entry of `images`. A new tag or digest replaces both the old tag and the old digest."""
-    tag, digest = change.get("newTag", ""), change.get("digest", "")
+    tag = change.get("newTag", "")
+    digest = change.get("digest", "")
     if tag or digest:
         image = ImageName(image.name, tag, digest)
     elif change.get("tagSuffix"):

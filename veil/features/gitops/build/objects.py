@@ -83,7 +83,8 @@ class OwnBuild:
             real, relative_path = waiting.pop()
             inner = []
             for name, kind in self.files.folder(real).items():
-                path, where = join(relative_path, name), Located(None, join(real, name))
+                path = join(relative_path, name)
+                where = Located(None, join(real, name))
                 if name.startswith(".") or kind is EntryKind.SUBMODULE or self._ignored.is_ignored(path):
                     if kind is not EntryKind.FILE or name.lower().endswith(SUFFIXES):
                         self.left_out.append(where.file)
@@ -140,7 +141,8 @@ class OwnBuild:
 
     def _kustomized(self, kustomization: Kustomization, given: list[BuiltObject], above: tuple[str, ...]) -> list[BuiltObject]:
         """Returns a kustomization's objects. For a component, ``given`` has those of the kustomization that names it."""
-        objects, above = list(given), (*above, kustomization.folder)
+        objects = list(given)
+        above = (*above, kustomization.folder)
         if len(above) > BASES_DEPTH_MAX:
             raise LimitExceeded(f"{kustomization.folder} is more than BASES_DEPTH_MAX={BASES_DEPTH_MAX} kustomizations deep")
         for path, name in (*kustomization.items("resources"), *kustomization.items("bases")):

@@ -129,7 +129,8 @@ def _traced(
     else:
         yield path, origin
     if isinstance(value, (dict, list)):
-        olds, news = _parts(old, path), _parts(new, path)
+        olds = _parts(old, path)
+        news = _parts(new, path)
         for name, part in _parts(_Part(value, path), path).items():
             yield from _traced(part.value, olds.get(name), news.get(name), before, patch, origin, part.path)
 
@@ -152,7 +153,8 @@ def copied(value: Any) -> Any:
 
 def has_metadata(value: dict[str, Any]) -> bool:
     """True if an object has the fields by which a kustomization finds and changes it. The rest may come from patches."""
-    metadata, texts = value.get("metadata"), ("apiVersion", "kind")
+    metadata = value.get("metadata")
+    texts = ("apiVersion", "kind")
     return (
         all(isinstance(value.get(key), str) for key in texts)
         and value["kind"] in KINDS

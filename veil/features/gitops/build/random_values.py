@@ -38,7 +38,9 @@ def with_random_fields(obj: Obj, twin: Obj, revision: str) -> tuple[Obj, RandomF
     A random annotation of pods is a checksum or a stamp, which is to restart them with each upgrade. It becomes the release's
     ``revision``.
     """
-    first, second, random = fields_of(obj), fields_of(twin), []
+    first = fields_of(obj)
+    second = fields_of(twin)
+    random = []
     if first.keys() != second.keys() or obj["metadata"]["name"] != twin["metadata"]["name"]:
         raise InvalidInput("gets other names each time that the chart is rendered: set them in the values")
     obj = deepcopy(obj)

@@ -69,7 +69,8 @@ class Remote(msgspec.Struct, frozen=True, kw_only=True):
             password=secrets.get("token") or secrets.get("password"),
             private_key=secrets.get("privateKey"),
         )
-        known_hosts, ca = given.get("knownHosts", ""), given.get("ca", "")
+        known_hosts = given.get("knownHosts", "")
+        ca = given.get("ca", "")
         return cls(url=spec["url"], credentials=credentials, known_hosts=known_hosts, ca=ca, hosts=hosts)
 
     @property

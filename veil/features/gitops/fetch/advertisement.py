@@ -17,7 +17,8 @@ from dulwich.protocol import Protocol, pkt_line
 from veil.features.gitops.fetch.refs import PEELED
 
 SERVICE = b"# service="
-FLUSH, DELIMITER = b"0000", b"0001"
+FLUSH = b"0000"
+DELIMITER = b"0001"
 
 
 class Greeting(NamedTuple):

@@ -72,7 +72,9 @@ class CommitTree:
 
         Each name is looked up in the folder before it; a link's names take its place.
         """
-        way, todo, links = [self._root], deque(path.split("/")), 0
+        way = [self._root]
+        todo = deque(path.split("/"))
+        links = 0
         while todo:
             name = todo.popleft()
             if name in ("", "."):

@@ -100,7 +100,8 @@ class Downloads(ExitStack):
     def is_followed(self, url: str, ref: Mapping[str, str]) -> bool:
         if self._followed is None or _place(url) != _place(self._followed[0].url):
             return False
-        (kind, name), resolved = _chosen(ref), self._followed[1]
+        (kind, name) = _chosen(ref)
+        resolved = self._followed[1]
         return not ref or {"branch": BRANCHES, "tag": TAGS}.get(kind, "") + name in (resolved.ref, resolved.commit)
 
     def _fetched(self, remote: Remote, ref: Mapping[str, str]) -> Tree:
@@ -134,7 +135,8 @@ class Downloads(ExitStack):
     @contextmanager
     def _asking(self, what: str) -> Iterator[None]:
         """Turns each failure into InvalidInput, to which the build adds its file. It hides the address's login and query."""
-        self.were_asked, safe_address = True, re.sub(r"(?<=//)[^/]*@|\?.*", "", what)
+        safe_address = re.sub(r"(?<=//)[^/]*@|\?.*", "", what)
+        self.were_asked = True
         try:
             yield
         except VeilError as error:

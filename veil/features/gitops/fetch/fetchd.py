@@ -164,7 +164,8 @@ def _conceal(kind: type, value: Any) -> object:
 
 
 def _answer(request: FetchRequest) -> FetchAnswer:
-    resolved, folder = request.resolved, Path(request.folder)
+    resolved = request.resolved
+    folder = Path(request.folder)
     repository, fetcher = _repository(request)
     with contextlib.closing(repository):
         commit = _commit(repository, resolved)
@@ -186,7 +187,8 @@ def _answer(request: FetchRequest) -> FetchAnswer:
 
 def _repository(request: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:
     """Returns a repository that has the commit, and a fetcher for its files unless they are there already."""
-    remote, resolved = request.remote, request.resolved
+    remote = request.remote
+    resolved = request.resolved
     if remote.parts.scheme == "file":
         return Repo(remote.path), None
     repository = Repo.init_bare(Path(request.folder) / "commit", mkdir=True)
@@ -211,7 +213,9 @@ def _continues(request: FetchRequest) -> bool:
     The server is told that the old commit is here, and sends only the newer ones. If the old one is an ancestor, a path through
     the new commits ends at it. A server that does not know the old one sends everything, so that fetch has a size limit.
     """
-    remote, new, old = request.remote, ObjectID(request.resolved.commit.encode()), ObjectID(request.applied.commit.encode())
+    remote = request.remote
+    new = ObjectID(request.resolved.commit.encode())
+    old = ObjectID(request.applied.commit.encode())
     if remote.parts.scheme == "file":
         repository = Repo(remote.path)
     else:
@@ -223,7 +227,8 @@ def _continues(request: FetchRequest) -> bool:
         except LimitExceeded:
             return False
     with contextlib.closing(repository):
-        todo, seen = [new], {new}
+        todo = [new]
+        seen = {new}
         while todo:
             if (id_ := todo.pop()) == old:
                 return True

@@ -66,7 +66,8 @@ def followed(remote: Remote, url: str, status: int, location: str | None) -> str
 
 def refusal(remote: Remote, status: int, location: str | None, content_type: str) -> VeilError | None:
     """Returns why an answer is not one of Git's; None if it is."""
-    host, login = remote.host, remote.credentials.login()
+    host = remote.host
+    login = remote.credentials.login()
     credentials_hint = _RENEW if login else _NONE_GIVEN
     if status in (401, 403, 407):
         problem = "does not accept the credentials" if login else "wants credentials"

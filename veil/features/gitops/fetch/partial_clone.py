@@ -37,7 +37,8 @@ class FileFetcher:
 
     def bring(self, way: Sequence[Found], file: ObjectID) -> None:
         """Fetches a file that is read, and with it what is likely to be read next. ``way`` has the folders above it."""
-        followed, around = next((folder for folder in way if folder.path == self._path), None), way[-1]
+        followed = next((folder for folder in way if folder.path == self._path), None)
+        around = way[-1]
         alone = followed is None and f"{self._path}/".startswith(f"{around.path}/".lstrip("/"))
         wanted = file if alone else (followed or around).id
         if self._is_whole or wanted in self._asked:

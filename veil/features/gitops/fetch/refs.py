@@ -9,7 +9,8 @@ import msgspec
 from veil.errors import ConfigInvalid, RefNotFound
 from veil.model.manifest.values.versions import VersionRange, version_of
 
-BRANCHES, TAGS = "refs/heads/", "refs/tags/"
+BRANCHES = "refs/heads/"
+TAGS = "refs/tags/"
 PEELED = "^{}"
 """After the name of an annotated tag, this suffix stands for what the tag points to."""
 
@@ -82,20 +83,32 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         """True if a range has an older version now than the ref ``applied``, which is still in it."""
         if not self.semver:
             return False
-        before, now = version_of(applied.removeprefix(TAGS)), version_of(resolved.ref.removeprefix(TAGS))
+        before = version_of(applied.removeprefix(TAGS))
+        now = version_of(resolved.ref.removeprefix(TAGS))
         return before is not None and now is not None and now < before and before in VersionRange(self.semver)
 
     def missing(self, refs: Refs) -> RefNotFound:
         """Returns the error for a ref that is not there. ``refs`` has those of :attr:`near`, and perhaps others."""
-        kind, other, own, others = ("branch", "tag", BRANCHES, TAGS) if self.branch else ("tag", "branch", TAGS, BRANCHES)
+        if self.branch:
+            kind = "branch"
+            other = "tag"
+            own = BRANCHES
+            others = TAGS
+        else:
+            kind = "tag"
+            other = "branch"
+            own = TAGS
+            others = BRANCHES
         names = [name.removeprefix(own) for name in refs if name.startswith(own) and not name.endswith(PEELED)]
         hint = "correct ref, or push what it names"
         if self.semver:
             versions = sorted(((version, name) for name in names if (version := version_of(name))), reverse=True)
-            wanted, suggestions = f"no version in the range {self.semver}", [name for _, name in versions]
+            wanted = f"no version in the range {self.semver}"
+            suggestions = [name for _, name in versions]
         else:
             name = self.branch or self.tag
-            wanted, suggestions = f"no {self}", _nearest(name, names)
+            wanted = f"no {self}"
+            suggestions = _nearest(name, names)
             if others + name in refs:
                 wanted += f", but a {other} of that name"
                 hint = f"set ref.{other} to {name}, or push the {kind}"

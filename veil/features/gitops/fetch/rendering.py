@@ -76,13 +76,18 @@ class RenderedFolder(msgspec.Struct, kw_only=True):
 def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: RenderPrograms) -> RenderedFolder:
     """Returns what the folder describes. Raises ManifestInvalid with all that is wrong, each with its file; StoredWanted."""
     key = scope.age_key.reveal().decode() if scope.age_key else ""
-    sops, namespace = SopsFiles(programs, key), scope.namespace or DEFAULT_NAMESPACE
-    files, renderer = CommitFiles(tree, sops.opened), FolderRenderer(programs, servers, sops, scope.ignore)
+    sops = SopsFiles(programs, key)
+    namespace = scope.namespace or DEFAULT_NAMESPACE
+    files = CommitFiles(tree, sops.opened)
+    renderer = FolderRenderer(programs, servers, sops, scope.ignore)
     inputs = FluxInputs(renderer=renderer, files=files, name=scope.name, namespace=namespace, stored=scope.stored)
-    problems, rendered, salt = renderer.problems, RenderedFolder(secrets=sops.secrets), f"{namespace}/{scope.name}/{key}"
+    problems = renderer.problems
+    rendered = RenderedFolder(secrets=sops.secrets)
+    salt = f"{namespace}/{scope.name}/{key}"
     try:
         with problems.collected(Located(None, scope.path)):
-            folder, own_build = below("", scope.path.strip("/")), OwnBuild(files, problems, scope.ignore)
+            folder = below("", scope.path.strip("/"))
+            own_build = OwnBuild(files, problems, scope.ignore)
             objects, root = _followed(folder, own_build, inputs, salt)
             expansion = FluxExpansion(inputs, folder, root, salt)
             check = ObjectCheck(
@@ -94,7 +99,8 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
                 warnings=inputs.warnings,
             )
             rendered.objects = check.checked(expansion.expanded(objects))
-            rendered.units, rendered.unread = tuple(expansion.units.values()), own_build.left_out
+            rendered.units = tuple(expansion.units.values())
+            rendered.unread = own_build.left_out
             rendered.needless = [remark_without(remark, sops.secrets) for remark in check.needless]
     except LimitExceeded as error:
         problems.add(FieldError("", error.message, scope.path))
@@ -111,12 +117,14 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
 
 
 def _followed(path: str, own_build: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], SyncUnit]:
-    files, renderer = inputs.files, inputs.renderer
+    files = inputs.files
+    renderer = inputs.renderer
     folder, kind = files.find(path)
     if kind is EntryKind.FILE or kustomization_in(files, folder):
         return renderer.resources(files, [folder]), SyncUnit()
     if own_build.is_chart(folder):
-        objects, root = [], SyncUnit()
+        objects = []
+        root = SyncUnit()
         with renderer.problems.collected(Located(None, join(folder, CHART))):
             renderer.programs.located("helm")
             release = ChartRelease(chart=chart_in(files, folder, renderer.servers), name=inputs.name, namespace=inputs.namespace)

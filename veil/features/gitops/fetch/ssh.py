@@ -50,7 +50,8 @@ class Ssh:
 
     def command(self, command: str, *, version: int) -> list[str]:
         """Returns the arguments that run ``command`` at the server. ``version`` is the protocol that is asked for."""
-        parts, key = self._remote.parts, self._remote.credentials.key_file()
+        parts = self._remote.parts
+        key = self._remote.credentials.key_file()
         options = {
             "BatchMode": "yes",
             "IdentitiesOnly": "yes",
@@ -101,7 +102,8 @@ def missing() -> GitUnavailable:
 
 def explained(remote: Remote, said: str) -> VeilError:
     """Returns why ssh gave no answer, by what it wrote to standard error."""
-    host, offered = remote.host, _OFFERED_KEY.search(said)
+    host = remote.host
+    offered = _OFFERED_KEY.search(said)
     new = f"{offered[2]} ({offered[1]})" if offered else "unknown"
     if "IDENTIFICATION HAS CHANGED" in said:
         line = _PINNED_LINE.search(said)

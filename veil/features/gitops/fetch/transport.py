@@ -77,7 +77,8 @@ def fetch(
 def _fetch(
     remote: Remote, repository: Repo, want: str, leave: str, have: str, depth: int | None, at_most_bytes: int | None
 ) -> None:
-    over_ssh, heard = remote.parts.scheme == "ssh", _ResponseTail()
+    over_ssh = remote.parts.scheme == "ssh"
+    heard = _ResponseTail()
     address = ssh.address(remote) if over_ssh else ""
     with tempfile.TemporaryFile() as stderr, tempfile.TemporaryFile() as pack, ssh.Ssh(remote, address) as files:
         client = _over_ssh(files, stderr, heard) if over_ssh else _Https(remote, heard, is_filtered=bool(leave))
@@ -178,7 +179,8 @@ class _Haves:
 def _over_ssh(files: ssh.Ssh, stderr: IO[bytes], heard: _ResponseTail) -> GitClient:
     class Vendor(SSHVendor):
         def run_command(self, host: str, command: bytes, *_: object, **__: object) -> SubprocessWrapper:
-            arguments, pipe = files.command(command.decode(), version=2), subprocess.PIPE
+            arguments = files.command(command.decode(), version=2)
+            pipe = subprocess.PIPE
             try:
                 process = subprocesses.start_blocking(arguments, bufsize=0, stdin=pipe, stdout=pipe, stderr=stderr)
             except FileNotFoundError:
@@ -245,7 +247,8 @@ class _Https(HttpGitClient):
         data: bytes | Iterator[bytes] | None = None,
         raise_for_status: bool = True,
     ) -> tuple[Any, Callable[[int], bytes]]:
-        remote, first_url = self._remote, url
+        remote = self._remote
+        first_url = url
         if urlsplit(url)[:2] != urlsplit(https.address(remote))[:2]:
             raise GitUnavailable(
                 f"{remote.host} sends its objects from another server", hint="use the address of the other server"

@@ -37,7 +37,8 @@ class _Artifact(msgspec.Struct):
 
 def _same_server(url: str, other: str) -> bool:
     """True if a login for one address may go to the other."""
-    first, second = URL(url), URL(other)
+    first = URL(url)
+    second = URL(other)
     return (first.scheme, first.host, first.port) == (second.scheme, second.host, second.port)
 
 
@@ -52,12 +53,14 @@ def _trust(ca: str, *, is_own: bool) -> ssl.SSLContext:
 
 async def web_file(url: str, login: SourceLogin, hosts: Hosts, *, login_for: str) -> bytes:
     """Returns a file. The login goes only to the server of ``login_for``, and only over https. Raises VeilError."""
-    address, schemes = str(URL(url)), ("https",) if "password" in login else ("https", "http")
+    address = str(URL(url))
+    schemes = ("https",) if "password" in login else ("https", "http")
     async with Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S) as requests:
         for _ in range(MAX_REDIRECTS + 1):
             if URL(address).scheme not in schemes or URL(address).user:
                 raise InvalidInput("the address, and each redirect, must begin with https:// and have no login in it")
-            is_own, headers = _same_server(login_for, address), {}
+            is_own = _same_server(login_for, address)
+            headers = {}
             if is_own and "password" in login:
                 headers["Authorization"] = https.authorization(login.get("username", ""), login["password"].encode())
             trust = _trust(login.get("ca.crt", ""), is_own=is_own)
@@ -76,7 +79,8 @@ async def oci_layer(url: str, ref: Mapping[str, str], media_type: str, login: So
     if "ca.crt" in login:
         raise InvalidInput("certSecretRef is not supported for registries: add the authority to those of each home node")
     name = url.removeprefix("oci://")
-    reference, account = parse_reference(name), None
+    reference = parse_reference(name)
+    account = None
     if LOGIN_KEY in login:
         account = Logins((Secret(login[LOGIN_KEY].encode()),)).find(reference.registry, reference.repository)
     elif "password" in login:

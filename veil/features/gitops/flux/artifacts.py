@@ -28,7 +28,8 @@ def copy_into(artifact: dict[str, bytes], copy: ArtifactCopy, files: CommitFiles
         raise InvalidInput(f"the target {copy.to} of a copy must begin with {_TARGET}")
     if any("{" in pattern for pattern in copy.exclude):
         raise InvalidInput("`exclude` with {…} is not supported: write each pattern by itself")
-    pattern, target = below("", copy.origin.partition("/")[2]), below("", copy.to.removeprefix(_TARGET))
+    pattern = below("", copy.origin.partition("/")[2])
+    target = below("", copy.to.removeprefix(_TARGET))
     paths = not_ignored(files, list(_matching(files, "", pattern.split("/") if pattern else [])), ignore)
     if not paths and not copy.optional:
         raise InvalidInput(f"no file matches {copy.origin}: correct that copy of the ArtifactGenerator")

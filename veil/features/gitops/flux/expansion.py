@@ -46,7 +46,9 @@ class FluxExpansion:
         """Returns the objects to apply. Raises StoredWanted, LimitExceeded."""
         self._add(objects)
         if own := next(filter(self._names_followed_folder, self._waiting), None):  # its patches and variables count for all
-            self._instructions, self._waiting, self._objects = {own: self._instructions[own]}, [own], []
+            self._instructions = {own: self._instructions[own]}
+            self._waiting = [own]
+            self._objects = []
         while self._waiting:
             if self._follow_next(may_look_further=False) and (missing := self._follow_next(may_look_further=True)):
                 for name, why in missing.items():
@@ -71,7 +73,8 @@ class FluxExpansion:
 
     def _add(self, objects: list[BuiltObject]) -> None:
         for obj in objects:
-            kind, name = str(dig(obj.value, ["kind"])), dig(obj.value, ["metadata", "name"])
+            kind = str(dig(obj.value, ["kind"]))
+            name = dig(obj.value, ["metadata", "name"])
             group = str(dig(obj.value, ["apiVersion"])).partition("/")[0]
             self._inputs.described[kind, self._inputs.namespace_of(obj), str(name)] = obj
             if group.endswith(".fluxcd.io") and name:
@@ -103,7 +106,8 @@ class FluxExpansion:
 
     def _follow_next(self, *, may_look_further: bool) -> dict[str, str]:
         """Follows the first instruction that has its inputs. If none has, returns what each lacks."""
-        self._inputs.may_look_further, missing = may_look_further, {}
+        self._inputs.may_look_further = may_look_further
+        missing = {}
         for name in sorted(self._waiting, key=self._urgency):
             try:
                 with self._problems.collected(self._instructions[name], ("spec",)):
@@ -122,17 +126,23 @@ class FluxExpansion:
         return _INSTRUCTIONS.index(obj.kind), bool(needs[0]), bool(needs[1])
 
     def _follow(self, name: str, obj: BuiltObject) -> None:
-        inputs, revision = self._inputs, ""
+        inputs = self._inputs
+        revision = ""
         spec: FluxUnitSpec
         if obj.kind == "Kustomization":
             spec = spec_of(obj, FluxKustomizationSpec, inputs.warnings)
             objects = kustomization_objects(obj, spec, inputs)
-            is_awaited, timeout, is_pruned, home = spec.wait or bool(spec.health_checks), spec.timeout, spec.prune, ""
+            is_awaited = spec.wait or bool(spec.health_checks)
+            timeout = spec.timeout
+            is_pruned = spec.prune
+            home = ""
         else:
             spec = spec_of(obj, FluxReleaseSpec, inputs.warnings)
             objects, revision = release_objects(obj, spec, inputs, self._salt)
-            actions, is_pruned = spec.install | spec.upgrade, True
-            is_awaited, timeout = not actions.get("disableWait"), str(actions.get("timeout") or spec.timeout)
+            actions = spec.install | spec.upgrade
+            is_pruned = True
+            is_awaited = not actions.get("disableWait")
+            timeout = str(actions.get("timeout") or spec.timeout)
             home = spec.target_namespace or obj.value["metadata"].get("namespace", "")
         inputs.note_interval(spec.interval)
         others = {f"{obj.kind} {ref.namespace or inputs.namespace_of(obj)}/{ref.name}" for ref in spec.depends_on}

@@ -33,7 +33,8 @@ BOOTSTRAP = "flux-system"
 """`flux bootstrap` gives this name to its folder, and to the GitRepository of the repository itself."""
 
 SOURCE_KINDS = ("GitRepository", "HelmRepository", "OCIRepository", "HelmChart")
-GENERATOR, ARTIFACT = "ArtifactGenerator", "ExternalArtifact"
+GENERATOR = "ArtifactGenerator"
+ARTIFACT = "ExternalArtifact"
 
 StoredSpecs = Mapping[str, Obj]
 """Holds the specs of the namespace's ConfigMaps and Secrets, by ``KIND/NAME``."""

@@ -28,7 +28,8 @@ def folder_of(spec: FluxKustomizationSpec) -> str:
 
 def kustomization_objects(obj: BuiltObject, spec: FluxKustomizationSpec, inputs: FluxInputs) -> list[BuiltObject]:
     """Returns the objects, with their variables replaced. Raises InvalidInput, NotFound, and what ``inputs`` raises."""
-    renderer, variables = inputs.renderer, dict[str, str]()
+    renderer = inputs.renderer
+    variables = dict[str, str]()
     for ref in spec.post_build.substitute_from:
         variables |= inputs.texts(obj, ref.kind, ref.name, optional=ref.optional)
     variables = {name: text.replace("\n", "") for name, text in (variables | spec.post_build.substitute).items()}

@@ -30,7 +30,8 @@ _HONOURED = ("disableHooks", "disableWait", "disableSchemaValidation", "timeout"
 
 def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], str]:
     """Returns the objects and the release's revision. Raises InvalidInput, NotFound, and what ``inputs`` raises."""
-    programs, actions = inputs.renderer.programs, {"install": spec.install, "upgrade": spec.upgrade}
+    programs = inputs.renderer.programs
+    actions = {"install": spec.install, "upgrade": spec.upgrade}
     programs.located("helm")
     options = [] if spec.install.get("crds") == "Skip" else ["--include-crds"]
     options += ["--skip-schema-validation"] if (spec.install | spec.upgrade).get("disableSchemaValidation") else []
@@ -71,7 +72,8 @@ def _shorten_name(name: str) -> str:
 
 def _drop_hook_events(objects: list[BuiltObject], suffixes: tuple[str, ...]) -> list[BuiltObject]:
     """Removes the events with these ``suffixes``, such as ``-install``, from Helm's hooks. A hook without events is dropped."""
-    path, kept = ("metadata", "annotations", HELM_HOOK), []
+    path = ("metadata", "annotations", HELM_HOOK)
+    kept = []
     for obj in objects:
         events = values_in(dig(obj.value, list(path)))
         if remaining := [event for event in events if not event.endswith(suffixes)]:

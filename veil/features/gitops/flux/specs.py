@@ -174,7 +174,8 @@ S = TypeVar("S", bound=_Fields)
 
 def spec_of(obj: BuiltObject, form: type[S], warnings: list[FieldError]) -> S:
     """Returns the spec of one of Flux's objects, and adds its warnings. Raises ManifestInvalid."""
-    spec, honoured = dig(obj.value, ["spec"]), {}
+    spec = dig(obj.value, ["spec"])
+    honoured = {}
     for name, value in spec.items() if isinstance(spec, dict) else ():
         if value and name in _REFUSED:
             raise invalid(obj, ("spec", name), f"is not supported: {_REFUSED[name]}")

@@ -77,7 +77,8 @@ class Sources:
         is_news = False
         with self._store.batch():
             for source in self._store.list("GitSource", namespace):
-                status, current = reported.get(object_of(source)), source.get("status") or {}
+                status = reported.get(object_of(source))
+                current = source.get("status") or {}
                 if not status:
                     continue
                 updated = {**source, "status": {**status, **{key: value for key, value in current.items() if key in RECORDED}}}

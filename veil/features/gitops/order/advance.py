@@ -100,7 +100,8 @@ class SyncPass:
         after: dict[StepName, SyncObstacle | None] = {}
         held: dict[str, SyncObstacle] = {}
         for name, step in self._steps.items():
-            before[name] = obstacle = _worst([*map(after.get, step.after_healthy), *map(before.get, step.after_written)])
+            obstacle = _worst([*map(after.get, step.after_healthy), *map(before.get, step.after_written)])
+            before[name] = obstacle
             changed = [identity for identity in step.objects if identity in self._changed]
             due = [identity for identity in step.objects if self._is_due(name, identity)]
             if obstacle is None:
@@ -111,7 +112,8 @@ class SyncPass:
             if obstacle and (changed or self._are_open(name, due) or is_awaited):
                 held.setdefault(name.unit, obstacle)
             if name.is_end and progress and name.unit not in held:
-                progress.done = progress.installed = True
+                progress.done = True
+                progress.installed = True
             after[name] = obstacle or _worst([self._obstacle(name, identity) for identity in step.objects])
         await self._record()
         return _worst(list(held.values()))
@@ -150,7 +152,9 @@ class SyncPass:
 
     async def _run(self, step: StepName, identity: Identity) -> SyncObstacle | None:
         """Starts the hook, or records how it ended. Returns None once it has succeeded."""
-        progress, key, live = self._progress[step.unit], _key(step, identity), self._live.get(identity)
+        progress = self._progress[step.unit]
+        key = _key(step, identity)
+        live = self._live.get(identity)
         run = digest_of([self._facts.uid, progress.name, progress.revision, progress.attempt, key])
         started = live if live and is_run(live, run) else None
         if key not in progress.hooks:

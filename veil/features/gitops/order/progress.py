@@ -40,7 +40,8 @@ def recorded(source: Obj) -> dict[str, UnitProgress]:
 
 def suspended_objects(source: Obj, units: Sequence[SyncUnit]) -> set[Identity]:
     """Returns what the suspended units had when they were last synced."""
-    names, namespace = {unit.name for unit in units if unit.is_suspended}, source["metadata"]["namespace"]
+    names = {unit.name for unit in units if unit.is_suspended}
+    namespace = source["metadata"]["namespace"]
     suspended = [progress for progress in recorded(source).values() if progress.name in names]
     return {(kind, namespace, name) for progress in suspended for kind, name in progress.objects}
 

@@ -59,7 +59,8 @@ def _is_stored(obj: Obj) -> bool:
 
 
 def _secret(source: Obj, unit: str, ordinary: list[Identity], stored: list[DescribedObject]) -> DescribedObject:
-    data, random = {_UNIT: _encoded([unit, ordinary])}, []
+    data = {_UNIT: _encoded([unit, ordinary])}
+    random = []
     for hook in stored:
         data[hook.digest] = _encoded([hook.obj, hook.written_as])
         if hook.random:

@@ -14,7 +14,8 @@ UNPACKED_MAX_BYTES = 64 << 20
 
 def unpacked(archive: bytes) -> dict[str, bytes]:
     """Returns the plain files of a .tgz, by path. Raises InvalidInput."""
-    files, size_bytes = {}, 0
+    files = {}
+    size_bytes = 0
     try:
         with tarfile.open(fileobj=io.BytesIO(archive), mode="r:gz") as tar:
             for count, member in enumerate(tar):

@@ -64,7 +64,8 @@ class ObjectCheck:
         )
 
     def _check_object(self, obj: BuiltObject) -> GivenObject | None:
-        kind, name = str(dig(obj.value, ["kind"])), dig(obj.value, ["metadata", "name"])
+        kind = str(dig(obj.value, ["kind"]))
+        name = dig(obj.value, ["metadata", "name"])
         if obj.within and (_note(obj, LOCAL_CONFIG) or "false") != "false":
             return None
         if (why := why_needless(obj.value)) and kind not in ROLE_KINDS:

@@ -32,7 +32,8 @@ class FolderRenderer:
 
     def resources(self, files: CommitFiles, paths: Sequence[str]) -> list[BuiltObject]:
         """Returns the objects of manifests, and of folders with a kustomization."""
-        objects, own_build = [], OwnBuild(files, self.problems)
+        objects = []
+        own_build = OwnBuild(files, self.problems)
         for path in paths:
             if files.find(path)[1] is EntryKind.FILE:
                 objects += own_build.manifest(path, "name it under `ignore` in the GitSource if it is something else")
@@ -53,7 +54,9 @@ class FolderRenderer:
 
         That serves machines without the program, Veil's own kinds, and folders that only it accepts.
         """
-        where, gathered, refusal = Located(None, kustomization_in(files, folder)), KustomizeInput(self.servers), Problems()
+        where = Located(None, kustomization_in(files, folder))
+        gathered = KustomizeInput(self.servers)
+        refusal = Problems()
         if self.programs.has("kustomize"):
             try:
                 with refusal.collected(where):
@@ -62,7 +65,8 @@ class FolderRenderer:
                         return gathered.rendered(self.programs, where.file)
             except LimitExceeded as error:
                 refusal.add(where.error((), error.message))
-        objects, own_build = [], OwnBuild(files, Problems(), self.ignore)
+        objects = []
+        own_build = OwnBuild(files, Problems(), self.ignore)
         with own_build.problems.collected(where):
             objects = followed(own_build.resource(folder, EntryKind.FOLDER, ()), own_build.problems)
         if own_build.problems and refusal and not gathered.has_own_kinds:

@@ -37,7 +37,8 @@ def pinned_path(name: str) -> Path:
 
 def install_pinned(name: str) -> None:
     """Fetches one program with micromamba. Raises ConfigInvalid, Unavailable."""
-    pinned, target = PINNED[name], pinned_path(name)
+    pinned = PINNED[name]
+    target = pinned_path(name)
     if shutil.which("micromamba") is None:
         raise ConfigInvalid(
             f"micromamba is not installed, and it fetches {name}",

@@ -18,7 +18,9 @@ _IMPORT = re.compile(rb"""\bimport(?:str|bin)?\s*@?["']([^"'\n]+)""")
 
 def jsonnet_objects(files: CommitFiles, path: str, programs: RenderPrograms) -> list[BuiltObject]:
     """Returns the objects of one file. Raises InvalidInput."""
-    folder, texts, waiting = dirname(path), {}, [path]
+    folder = dirname(path)
+    texts = {}
+    waiting = [path]
     for name in waiting:
         with suppress(NotFound):  # the program reports it, unless the import is in a comment
             real, kind = files.find(name)

@@ -136,7 +136,8 @@ class KustomizeInput:
         real, kind = target.files.find(target.path)
         target = target._replace(path=real)
         if kind is EntryKind.FILE:
-            self._files[target.staged] = text = target.files.text(real)
+            text = target.files.text(real)
+            self._files[target.staged] = text
             self.has_own_kinds = self.has_own_kinds or bool(_OWN_KIND.search(text))
             if is_plugin:
                 self._add_named(folder, [document.value for document in target.files.documents(real)])
@@ -154,7 +155,8 @@ class KustomizeInput:
             with suppress(NotFound):
                 real, kind = folder.files.find(path)
                 if kind is EntryKind.FILE:
-                    self._files[join(folder.mount, path)] = text = folder.files.text(real) if decrypts else folder.files.raw(real)
+                    text = folder.files.text(real) if decrypts else folder.files.raw(real)
+                    self._files[join(folder.mount, path)] = text
                     if field in _VALUES_FILES and any(ciphertexts(text.decode(errors="replace"))):
                         raise InvalidInput(f"{path} {UNOPENED}")
 

@@ -22,7 +22,8 @@ def objects_in(printed: bytes, file: str) -> list[BuiltObject]:
     They have no line numbers, because those would count the output's lines and not a file's. An object's file is ``file``,
     followed by the template that helm names in a ``# Source:`` comment.
     """
-    objects, template = [], ""
+    objects = []
+    template = ""
     for text in _SEPARATOR.split(printed):
         if source := _TEMPLATE.search(text):
             template = source[1].decode(errors="replace")

@@ -107,7 +107,8 @@ class RenderPrograms:
                 code = self._run_confined(name, plan, output, errors)
                 output.seek(0)
                 errors.seek(0)
-                printed, error_text = output.read(), errors.read().decode(errors="replace").replace(top, "")
+                printed = output.read()
+                error_text = errors.read().decode(errors="replace").replace(top, "")
         if code == jail.EXIT_UNCONFINED and self.has_namespaces:
             self.has_namespaces = False
             return self._run(command, files, calls)
@@ -136,7 +137,8 @@ class RenderPrograms:
 
     def _plan(self, command: Sequence[str], files: Mapping[str, bytes], calls: Sequence[str], top: str) -> dict[str, Any]:
         """``top`` is the path under which the program sees its root."""
-        name, places = command[0], {"PATH": f"{top}/bin", "HOME": top + WORK, "TMPDIR": os.path.join(top or "/", "tmp")}
+        name = command[0]
+        places = {"PATH": f"{top}/bin", "HOME": top + WORK, "TMPDIR": os.path.join(top or "/", "tmp")}
         return {
             "command": [f"{top}/bin/{name}", *(word.replace(WORK, top + WORK, 1) for word in command[1:])],
             "environment": places | {"GOMAXPROCS": "2", "GOMEMLIMIT": str(self.memory_bytes // 2)},

@@ -29,7 +29,8 @@ def remote_base(entry: str) -> RemoteBase:
     address, _, query = entry.removeprefix("git::").partition("?")
     scheme, _, rest = address.rpartition("://")
     if not scheme:
-        scheme, rest = "ssh" if "@" in rest else "https", rest.replace(":", "/", 1)
+        scheme = "ssh" if "@" in rest else "https"
+        rest = rest.replace(":", "/", 1)
     options = parse_qs(query)
     for pattern in _ENDS_OF_REPOSITORY:
         if match := re.fullmatch(pattern, rest):

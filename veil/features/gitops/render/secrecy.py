@@ -63,7 +63,8 @@ def without_secrets(message: str, secrets: Collection[str]) -> str:
     """Returns the message with a mask for each word that holds a secret, or a part of one."""
     if not secrets:
         return message
-    joined, hidden = "\0".join(secrets), set[int]()
+    joined = "\0".join(secrets)
+    hidden = set[int]()
     for start in range(len(message) - RUN_CHARS + 1):
         if message[start : start + RUN_CHARS] in joined:
             hidden.update(range(start, start + RUN_CHARS))
@@ -81,7 +82,8 @@ def remark_without(remark: FieldError, secrets: Collection[str]) -> FieldError:
 def concealed_change(before: Obj | None, after: Obj | None, secrets: Collection[str]) -> tuple[Obj | None, Obj | None]:
     """Returns both sides of a preview with masks for the data of a Secret, and for each field that has a secret on either."""
     sides = {"before": deepcopy(before), "after": deepcopy(after)}
-    old, new = fields_of(before or {}), fields_of(after or {})
+    old = fields_of(before or {})
+    new = fields_of(after or {})
     for path in old | new:
         is_data = (before or after or {})["kind"] == "Secret" and path[:2] == ("spec", "data") and len(path) > 2
         text = "\0".join(texts_in([old.get(path), new.get(path)]))

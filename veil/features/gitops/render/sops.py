@@ -34,7 +34,8 @@ class SopsFiles:
         if not self.keys or not (form := _format_of(path, content)):
             return content
         if content not in self._opened:
-            self._opened[content] = plain = self._decrypted(path, content, form)
+            plain = self._decrypted(path, content, form)
+            self._opened[content] = plain
             for value in _values(plain, form) - _values(content, form):
                 self.secrets |= forms_of(value)
         return self._opened[content]

@@ -55,4 +55,5 @@ class LeaseHeartbeat:
                 log.warning("the node cannot renew the Lease that its guard watches: %s", cause)
             self._is_failing = True
         else:
-            self._renewed_s, self._is_failing = sent_s, False
+            self._renewed_s = sent_s
+            self._is_failing = False

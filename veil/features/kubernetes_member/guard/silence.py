@@ -36,7 +36,8 @@ class NodeSilence:
         spec = (lease or {}).get("spec") or {}
         self.lease_s = spec.get("leaseDurationSeconds") or self.lease_s
         if lease is not None and spec.get("renewTime") != self._renewal:
-            self._renewal, self._silent_s = spec.get("renewTime"), 0.0
+            self._renewal = spec.get("renewTime")
+            self._silent_s = 0.0
         elif self._looked_s is not None:
             self._silent_s += min(now_s - self._looked_s, GAP_MAX_S)
         self._looked_s = now_s

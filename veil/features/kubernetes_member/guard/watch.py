@@ -87,7 +87,8 @@ class LeaseGuard:
 
     async def _stop_instances(self) -> bool:
         """Returns True if none is left to stop. An Instance that cannot be stopped does not keep the others running."""
-        is_done, refusal = True, None
+        is_done = True
+        refusal = None
         for resource in CONTROLLERS.values():
             for obj in filter(_runs, (await self._namespace.list(resource, labels=_FENCED))["items"]):
                 lease = await self._namespace.find(LEASES, LEASE_NAME)
@@ -104,8 +105,14 @@ class LeaseGuard:
         return is_done
 
     async def _stop(self, resource: Resource, obj: Obj) -> None:
-        spec, subresource = ({"suspend": True}, "") if resource is JOBS else ({"replicas": 0}, "scale")
-        name, change = obj["metadata"]["name"], {"metadata": _unchanged(obj), "spec": spec}
+        if resource is JOBS:
+            spec: dict[str, int] = {"suspend": True}
+            subresource = ""
+        else:
+            spec = {"replicas": 0}
+            subresource = "scale"
+        name = obj["metadata"]["name"]
+        change = {"metadata": _unchanged(obj), "spec": spec}
         await self._namespace.send(requests.patch(resource, name, change, self._namespace.name, subresource=subresource))
         log.info("stopped %s %s", resource.kind, name)
 

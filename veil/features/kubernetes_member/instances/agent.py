@@ -120,7 +120,8 @@ class PodAgent:
 
         ``ended`` are reported as gone even if there never was anything of them. ``grace``: how long a removal may take.
         """
-        before, self._reconciler.grace = self._reconciler.grace, grace or Grace()
+        before = self._reconciler.grace
+        self._reconciler.grace = grace or Grace()
         if not self._assignments.is_known:
             self._queue.add(None)
         changed = self._assignments.assign(desired, ended) | (self._reconciler.grace.at_once - before.at_once)

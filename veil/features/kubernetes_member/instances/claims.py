@@ -28,7 +28,8 @@ async def prune_claims(namespace: NamespaceObjects, kept: KeptData, now_s: float
         annotations = metadata.get("annotations") or {}
         if DATA_OF not in annotations or metadata.get("deletionTimestamp"):
             continue
-        since, is_present = annotations.get(LEFT, ""), annotations[DATA_OF] in kept.homes
+        since = annotations.get(LEFT, "")
+        is_present = annotations[DATA_OF] in kept.homes
         with contextlib.suppress(Conflict, NotFound):
             if metadata["name"] in expired:
                 await namespace.delete(CLAIMS, metadata["name"], uid=metadata["uid"])

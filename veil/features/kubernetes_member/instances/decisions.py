@@ -98,9 +98,11 @@ def signature_refusal(plan: InstancePlan, policy: ImagePolicy, key: ReplicaKey) 
     for image in (planned.spec.image for planned in plan.everything if policy.restricts):
         try:
             reference = parse_reference(image)
-            digest, login = reference.digest, plan.logins.find(reference.registry, reference.repository)
+            digest = reference.digest
+            login = plan.logins.find(reference.registry, reference.repository)
         except ImageUnavailable:
-            digest, login = "", None
+            digest = ""
+            login = None
         request = ImageRequest(image, login, None, None, plan.own)
         if (refusal := policy.signature_refusal(request, digest, key, lambda: None)) is None:
             continue

@@ -62,7 +62,8 @@ class Hindrance(NamedTuple):
 
 def hindrance_of(view: InstanceView, record: PodRecord) -> Hindrance | None:
     """Returns what keeps an Instance with an active controller from running; None if nothing does, or only its own programs."""
-    controller, pod = view.controller, view.current(record.pod)
+    controller = view.controller
+    pod = view.current(record.pod)
     if controller is None or controller.failure or controller.has_succeeded:
         return None
     is_live = pod is not None and pod.is_live
@@ -106,10 +107,12 @@ class HindranceDeadline:
         Returns the seconds until it is given up; None if it is given up already, or if nothing hinders it.
         """
         if hindrance is None:
-            self.is_over, self._obstacle = False, None
+            self.is_over = False
+            self._obstacle = None
             return None
         if hindrance.obstacle is not self._obstacle:
-            self._obstacle, self._seen_s = hindrance.obstacle, now_s
+            self._obstacle = hindrance.obstacle
+            self._seen_s = now_s
         left_s = (self._seen_s if hindrance.since_s is None else hindrance.since_s) + hindrance.patience_s - now_s
         self.is_over = self.is_over or left_s <= 0
         return None if self.is_over else left_s

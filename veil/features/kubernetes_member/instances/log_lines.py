@@ -28,11 +28,15 @@ class LogLines:
         """Notes that another answer begins. Without a line so far, those before ``not_before_s`` count as seen."""
         if self.last is None and not_before_s is not None:
             self.last = (datetime.fromtimestamp(int(not_before_s), UTC), int(not_before_s % 1 * 1e9))
-        self._skips_to, self._head, self._passes = self.last, b"", None
+        self._skips_to = self.last
+        self._head = b""
+        self._passes = None
 
     def take(self, piece: bytes) -> bytes:
         """Returns what to pass on of the next bytes."""
-        out, rest, self._head = [], self._head + piece, b""
+        out = []
+        rest = self._head + piece
+        self._head = b""
         *whole, last = rest.split(b"\n")
         for line in [*(whole_line + b"\n" for whole_line in whole), last]:
             text = line
@@ -53,7 +57,8 @@ class LogLines:
         self._passes = stamp is not None and (self._skips_to is None or stamp > self._skips_to)
         if stamp is None or not self._passes:
             return b""
-        self._skips_to, self.last = None, max(stamp, self.last or stamp)
+        self.last = max(stamp, self.last or stamp)
+        self._skips_to = None
         return f"{stamp[0]:%Y-%m-%dT%H:%M:%S}.{stamp[1] // 1000:06d}Z ".encode() + text if self._timestamps else text
 
 

@@ -52,14 +52,16 @@ class PodLog:
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:
         """Yields what the container's last run wrote. Raises NotFound before its first run, and what ``read`` raises."""
-        options, pods = self._options, self._pods()
+        options = self._options
+        pods = self._pods()
         if not pods:
             raise NotFound(f"no logs of container {options.container} on its node", hint="it has not been started yet")
         if options.previous:
             in_place = pods[-1].containers[options.container].restarts > 0
             if not in_place and len(pods) == 1:
                 raise NotFound(f"container {options.container} has not been restarted", hint="leave out --previous")
-            pods, options = pods if in_place else pods[:-1], replace(options, previous=in_place, follow=False)
+            pods = pods if in_place else pods[:-1]
+            options = replace(options, previous=in_place, follow=False)
         source = self._follow() if options.follow else self._once(pods[-1].name, options)
         async with contextlib.aclosing(source):
             async for piece in source:
@@ -85,10 +87,13 @@ class PodLog:
                     yield text
 
     async def _follow(self) -> AsyncGenerator[bytes, None]:
-        options, began_s = self._options, self._clock.now_s()
-        lines, last_run = LogLines(timestamps=options.timestamps), None
+        options = self._options
+        began_s = self._clock.now_s()
+        lines = LogLines(timestamps=options.timestamps)
+        last_run = None
         while True:
-            is_last, run = not self._alive(), self._run()
+            is_last = not self._alive()
+            run = self._run()
             if run is not None and (run != last_run or (run.is_running and not is_last)):
                 if last_run is not None:
                     lines = lines if run.uid == last_run.uid else LogLines(timestamps=options.timestamps)

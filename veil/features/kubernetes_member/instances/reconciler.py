@@ -94,7 +94,8 @@ class PodReconciler:
 
     async def run(self, desired: DesiredInstance) -> float | None:
         """Brings a desired Instance one step further. Returns when to look again if nothing changes."""
-        key, now_s = desired.key, self._clock.now_s()
+        key = desired.key
+        now_s = self._clock.now_s()
         self._removed.discard(key)
         if desired.spec.get(MISSING):
             self._assignments.publish(key, plain.object_missing(now_s))
@@ -139,7 +140,8 @@ class PodReconciler:
 
         That is needed for a restart, and for what another binding has left while this one is only reserved.
         """
-        key, request = desired.key, self._restart_requests.session_of(desired.key)
+        key = desired.key
+        request = self._restart_requests.session_of(desired.key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
         if request is None and not is_left and key not in self._clearing:
             return True
@@ -168,8 +170,10 @@ class PodReconciler:
         return is_over
 
     async def _run(self, tracked: _Tracked) -> float | None:
-        desired, key = tracked.desired, tracked.desired.key
-        view, before = self._workloads.of(key), self._records.of(key)
+        desired = tracked.desired
+        key = tracked.desired.key
+        view = self._workloads.of(key)
+        before = self._records.of(key)
         if before.end is None and view.controller is None and _has_had_its_job(tracked.plan, before):
             view = await self._workloads.fresh(key)
         await self._starts.tell_address(key, view)
@@ -202,7 +206,8 @@ class PodReconciler:
             return await self._start(tracked, view, record)
         if step is ControllerStep.STOP and view.controller is not None:
             await self._workloads.switch(view.controller, runs=False)
-        now_s, is_permitted = self._clock.now_s(), desired.starts and desired.runs
+        now_s = self._clock.now_s()
+        is_permitted = desired.starts and desired.runs
         is_refused = is_permitted and desired.has_claims and refusal is not None
         tracked.deadline.look(Hindrance(Obstacle.REFUSED) if is_refused and is_local else None, now_s)
         if is_refused and refusal is not None:
@@ -225,7 +230,8 @@ class PodReconciler:
 
     async def _watch(self, tracked: _Tracked, view: InstanceView, record: PodRecord) -> float | None:
         """Reports on an Instance that Kubernetes keeps running."""
-        key, now_s = tracked.desired.key, self._clock.now_s()
+        key = tracked.desired.key
+        now_s = self._clock.now_s()
         left_s = self._note_hindrance(tracked, hindrance_of(view, record), now_s)
         notice = self._setup.networks.notice(key)
         report = present_report(tracked.plan, view, record, now_s, is_given_up=tracked.deadline.is_over, notice=notice)
@@ -238,7 +244,8 @@ class PodReconciler:
         return LOOK_AGAIN_S if left_s is None and any(pod.is_deleted for pod in view.pods) else left_s
 
     def _note_hindrance(self, tracked: _Tracked, hindrance: Hindrance | None, now_s: float) -> float | None:
-        was_over, left_s = tracked.deadline.is_over, tracked.deadline.look(hindrance, now_s)
+        was_over = tracked.deadline.is_over
+        left_s = tracked.deadline.look(hindrance, now_s)
         if hindrance is not None and tracked.deadline.is_over and not was_over:
             log.warning("%s is given up: %s", tracked.desired.key.text, hindrance.obstacle.value)
         return left_s
@@ -256,7 +263,8 @@ class PodReconciler:
     async def remove(self, key: ReplicaKey) -> float | None:
         """Stops what there is of an Instance, then forgets it. Returns when to look again."""
         self._tracked.pop(key, None)
-        view, statuses = self._workloads.of(key), self._assignments.statuses
+        view = self._workloads.of(key)
+        statuses = self._assignments.statuses
         is_there = view.controller is not None and not (view.controller.is_deleted and key in self._removed)
         is_there = is_there or any(pod.is_awaited(self._clock.now_s()) for pod in view.pods)
         is_known = is_there or key in statuses

@@ -52,7 +52,8 @@ class PodSessions:
             raise _which_of(names)
         if name not in names:
             raise NotFound(f"no logs of container {name} on its node", hint="the container has another name")
-        view, alive = partial(self._workloads.of, key), partial(self._assignments.goes_on, key)
+        view = partial(self._workloads.of, key)
+        alive = partial(self._assignments.goes_on, key)
         pod_log = PodLog(self._read_log, self._clock, replace(options, container=name), view=view, alive=alive)
         async with contextlib.aclosing(pod_log.pieces()) as pieces:
             async for piece in pieces:
@@ -79,7 +80,8 @@ class PodSessions:
         Raises NotFound, InvalidInput, ContainerFailed.
         """
         desired = self._assignments.find(key)
-        names, name = sorted(str(declared["name"]) for declared in lasting(desired.spec)), container or _only_container(desired)
+        names = sorted(str(declared["name"]) for declared in lasting(desired.spec))
+        name = container or _only_container(desired)
         if name not in names:
             raise _which_of(names)
         return await PodCommand.open(self._namespace.config, self._pod_of(key, name), name, command, tty=tty)

@@ -91,7 +91,8 @@ class PodStarts:
 
     async def start(self, desired: DesiredInstance, plan: InstancePlan, template: str, view: InstanceView) -> StartDelay:
         """Makes or starts the controller, unless it has to wait. Raises InvalidInput for a template that no node can run."""
-        key, now_s = desired.key, self._clock.now_s()
+        key = desired.key
+        now_s = self._clock.now_s()
         if (trouble := self._troubles.get(key)) is not None and trouble.holds(now_s):
             return self._delay(key)
         if desired.lacks_key:
@@ -148,7 +149,8 @@ class PodStarts:
         self._fail(key, CONTAINER_CREATING, f"container {plan.everything[0].name} is being created")
 
     def _fail(self, key: ReplicaKey, reason: str, message: str) -> None:
-        before, now_s = self._troubles.get(key), self._clock.now_s()
+        before = self._troubles.get(key)
+        now_s = self._clock.now_s()
         self._troubles[key] = after_failure(
             before, reason=reason, message=message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S
         )

@@ -88,7 +88,8 @@ def final_report(plan: InstancePlan, view: InstanceView, record: PodRecord, now_
 
     Work whose Job has vanished may have been done, so it counts as lost.
     """
-    job, pod = view.controller, view.current(record.pod)
+    job = view.controller
+    pod = view.current(record.pod)
     if plan.policy is RestartPolicy.ALWAYS or any(any_pod.is_awaited(now_s) for any_pod in view.pods):
         return None
     if (job is not None and job.has_succeeded) or (pod is not None and pod.phase == "Succeeded" and not pod.is_leaving):
@@ -111,7 +112,8 @@ def present_report(
 
     An Instance whose pod Kubernetes replaces stays Running and is not ready, until the new pod runs, fails, or is given up.
     """
-    pod, evicted = view.current(record.pod), view.last_finished()
+    pod = view.current(record.pod)
+    evicted = view.last_finished()
     if pod is not None and (pod.is_leaving or pod.is_evicted or (is_given_up and pod.silent_since_s is not None)):
         pod = None
     has_subdomain = (plan.template.get(POD_RULES) or {}).get("subdomain")
@@ -150,7 +152,10 @@ def _with_restarts(report: PodReport, view: InstanceView, record: PodRecord) -> 
 
 
 def _pod_report(plan: InstancePlan, pod: PodView | None, now_s: float, notice: str) -> PodReport:
-    actual, histories, troubles, healths = [], {}, {}, {}
+    actual = []
+    histories = {}
+    troubles = {}
+    healths = {}
     for planned in plan.everything:
         if pod is None or (container := pod.containers.get(planned.name)) is None:
             continue

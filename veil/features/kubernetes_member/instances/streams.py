@@ -21,7 +21,8 @@ log = logging.getLogger(__name__)
 FORWARD_PROTOCOL = "v4.channel.k8s.io"
 """A kubelet forwards ports over a WebSocket in this version alone. It cannot close one direction."""
 
-DATA, ERROR = 0, 1
+DATA = 0
+ERROR = 1
 PORT_BYTES = 2
 """Each channel begins with the port's number."""
 
@@ -110,7 +111,8 @@ class PodConnection:
     @classmethod
     async def open(cls, config: KubeConfig, pod: str, port: int) -> Self:
         """Raises ContainerFailed. If nothing listens at the port, the first :meth:`read` raises."""
-        stack, path = contextlib.AsyncExitStack(), f"{PODS.path(config.namespace, pod, 'portforward')}?ports={port}"
+        stack = contextlib.AsyncExitStack()
+        path = f"{PODS.path(config.namespace, pod, 'portforward')}?ports={port}"
         with without_details(_no_answer(port)):
             async with asyncio.timeout(OPEN_S):
                 return cls(await stack.enter_async_context(open_socket(config, path, protocol=FORWARD_PROTOCOL)), stack, port)
@@ -137,7 +139,8 @@ class PodConnection:
         async for message in self._socket:
             if message.type is not aiohttp.WSMsgType.BINARY or not message.data:
                 continue
-            channel, data = message.data[0], message.data[1:]
+            channel = message.data[0]
+            data = message.data[1:]
             if channel not in self._begun:
                 self._begun.add(channel)
                 data = data[PORT_BYTES:]

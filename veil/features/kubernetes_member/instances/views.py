@@ -154,7 +154,9 @@ class InstanceView:
 
 
 def pod_view(pod: Obj) -> PodView:
-    metadata, spec, status = metadata_of(pod), pod["spec"], pod.get("status") or {}
+    metadata = metadata_of(pod)
+    spec = pod["spec"]
+    status = pod.get("status") or {}
     conditions = _true_conditions(status)
     is_evicted = status.get("phase") == "Failed" and status.get("reason", "") not in ("", "DeadlineExceeded")
     statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
@@ -179,7 +181,9 @@ def pod_view(pod: Obj) -> PodView:
 
 
 def controller_view(kind: str, controller: Obj) -> ControllerView:
-    metadata, spec, status = metadata_of(controller), controller["spec"], controller.get("status") or {}
+    metadata = metadata_of(controller)
+    spec = controller["spec"]
+    status = controller.get("status") or {}
     conditions = _true_conditions(status) if kind == JOBS.kind else {}
     failure = conditions.get("Failed") or conditions.get("FailureTarget")
     return ControllerView(

@@ -89,7 +89,8 @@ class InstanceWorkloads:
             await self._put_claim(claim)
         for secret in objects.secrets:
             await self._namespace.apply(SECRETS, secret)
-        controller, kind = objects.controller, objects.controller["kind"]
+        controller = objects.controller
+        kind = objects.controller["kind"]
         metadata = controller["metadata"] | {"annotations": controller["metadata"]["annotations"] | {TEMPLATE: template}}
         try:
             await self._namespace.create(

@@ -38,7 +38,8 @@ class KeptObjects:
 
     async def put(self, obj: Obj, *, creating: Obj | None = None) -> Obj:
         """Returns the object as the API server has it. ``creating`` has more fields for the ``spec`` of a new one."""
-        name, digest = obj["metadata"]["name"], hashlib.sha256(msgspec.json.encode(obj)).digest()
+        name = obj["metadata"]["name"]
+        digest = hashlib.sha256(msgspec.json.encode(obj)).digest()
         if self._written.get(name) != digest:
             initial_fields = creating if creating and name not in self._existing else {}
             self._existing[name] = await self._namespace.apply(self._resource, obj | {"spec": obj["spec"] | initial_fields})

@@ -18,7 +18,8 @@ CONNECT_S = 1.5
 """A connection that was not accepted within this time counts as dropped. Linux sends its first packet again after a second."""
 
 AGAIN_S = 0.1
-OPEN, CLOSED = "open", "closed"
+OPEN = "open"
+CLOSED = "closed"
 TERMINATION_MESSAGE = "/dev/termination-log"
 
 _KEPT_BACK = {errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EPERM, errno.EACCES}
@@ -52,7 +53,8 @@ def unmet(expected: Sequence[str], look: Callable[[str], str] = look) -> list[st
 
 def expect(seconds: float, expected: Sequence[str]) -> int:
     """Returns the exit code."""
-    end_s, said = time.monotonic() + seconds, list[str]()
+    end_s = time.monotonic() + seconds
+    said = list[str]()
     while failed := unmet(expected):
         if failed != said:
             sys.stderr.write(f"waiting for {' '.join(said := failed)}\n")

@@ -91,8 +91,11 @@ class PodNetworks:
         self._asked: dict[str, tuple[str, ...]] = {}
         self._overruled: dict[str, str] = {}
         """Why an Instance reaches nothing outside."""
-        self._writing, self._updating_gateway, self._changed = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
-        self._refreshed_s = self._vouched_s = -math.inf
+        self._writing = asyncio.Lock()
+        self._updating_gateway = asyncio.Lock()
+        self._changed = asyncio.Event()
+        self._refreshed_s = -math.inf
+        self._vouched_s = -math.inf
         self._done: object = None
         """The inputs of the last complete :meth:`sync`. While they stay the same, it writes nothing."""
 
@@ -213,7 +216,8 @@ class PodNetworks:
         if self._clock.monotonic_s() - self._refreshed_s >= REFRESH_S:
             await self._policies.refresh()
             await self._services.refresh()
-            self._refreshed_s, self._done = self._clock.monotonic_s(), None
+            self._refreshed_s = self._clock.monotonic_s()
+            self._done = None
 
     async def _put_policies(self) -> None:
         routes = {route.called: route for route in self._gateway.gateway.routes}
@@ -231,7 +235,8 @@ class PodNetworks:
         try:
             to_outside = egress_rules(self._outside, own=member.own, leaving=leaving)
         except LimitExceeded as error:
-            to_outside, self._overruled[member.key.text] = [], error.message
+            to_outside = []
+            self._overruled[member.key.text] = error.message
         await self._policies.put(instance_policy(member.key, block_of(dns) if member.network is not None else None, to_outside))
 
     async def _put_dns(self, namespace: str) -> GatewayRoute:

@@ -70,7 +70,8 @@ def pod_network(network: Network | None, settings: KubernetesSettings, *, own: b
     """Returns the fields for a pod whose namespace reaches the gateway at the address ``gateway``."""
     if network is None and own:
         return GatewayNetwork(address=gateway, dns_config=_dns_config(""))
-    is_open, is_closed = f"{knock.OPEN}={gateway}:{OPEN_PORT}", f"{knock.CLOSED}={gateway}:{CLOSED_PORT}"
+    is_open = f"{knock.OPEN}={gateway}:{OPEN_PORT}"
+    is_closed = f"{knock.CLOSED}={gateway}:{CLOSED_PORT}"
     arguments = ["await", str(OWN_GATE_S), is_open] if own else ["expect", "0", is_open, is_closed]
     # The node's own search domains are the cluster's, so no namespace gets them.
     text = network.wishes.applied(names_conf(IPv4Address(gateway), network.namespace, own=False)) if network else ""
@@ -87,9 +88,11 @@ def knocking(name: str, arguments: Sequence[str], settings: KubernetesSettings, 
 
     A pod that is not the operator's ``own`` has no pull secrets, and uses the gate's image if there is one. That has only Python.
     """
-    image, program = settings.image, ["python", "-m", "veil.pods.network.knock"]
+    image = settings.image
+    program = ["python", "-m", "veil.pods.network.knock"]
     if settings.gate_image and not own:
-        image, program = settings.gate_image, ["python3", "-c", inspect.getsource(knock)]
+        image = settings.gate_image
+        program = ["python3", "-c", inspect.getsource(knock)]
     return {
         "name": name,
         "image": image,

@@ -82,11 +82,13 @@ def plan_routes(
     """Returns the routes, and why names that were asked for get none. What ``before`` has keeps its address and ports."""
     kept = {route.called: route for route in before if route.namespace in wanted.namespaces}
     routes = {called: route for called, route in kept.items() if route.is_dns}
-    count, refused = Counter(routes.keys()), {}
+    count = Counter(routes.keys())
+    refused = {}
     services = {f"{listed.namespace}/{listed.name}": listed for listed in wanted.services}
     needed = dict.fromkeys([*kept, *sorted(wanted.asked)])
     for called in needed | dict.fromkeys(sorted(services)):
-        namespace, service = called.partition("/")[0], services.get("/".join(called.split("/")[:2]))
+        namespace = called.partition("/")[0]
+        service = services.get("/".join(called.split("/")[:2]))
         if service is None or namespace not in routes or called not in wanted.names:
             continue
         if called not in needed and (count[namespace] > UNASKED_MAX or len(routes) >= shares.unasked):

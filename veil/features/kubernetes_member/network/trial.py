@@ -45,7 +45,9 @@ REQUESTS = {"cpu": "100m", "memory": "128Mi"}
 
 LOOK_S = 0.3
 PART = "veil.dev/trial"
-NO_INGRESS, NO_EGRESS, ALLOWED = 7001, 7003, 7002
+NO_INGRESS = 7001
+NO_EGRESS = 7003
+ALLOWED = 7002
 """The listener's ports. The allowed one ends a range of ports, as those of the gateway do."""
 
 API_SERVER = "$(KUBERNETES_SERVICE_HOST):$(KUBERNETES_SERVICE_PORT)"
@@ -143,7 +145,8 @@ class PolicyTrial:
         return verdict
 
     async def _run_trial(self, trial: str) -> TrialVerdict:
-        listener, free, confined = names = [f"{trial}-{part}" for part in ("listener", "free", "confined")]
+        names = [f"{trial}-{part}" for part in ("listener", "free", "confined")]
+        listener, free, confined = names
         for policy in trial_policies(listener, free, confined, self._outside):
             await self._namespace.create(NETWORK_POLICIES, policy)
         await self._start(listener, ["listen", *map(str, (NO_INGRESS, NO_EGRESS, ALLOWED))])

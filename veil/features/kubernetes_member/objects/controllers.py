@@ -25,9 +25,13 @@ def controller_of(
     fields: Obj
     if plan.policy is not RestartPolicy.ALWAYS:
         policy, tries = tries_of(desired.spec, plan)
-        version, kind, fields = "batch/v1", "Job", {"suspend": True, **tries}
+        version = "batch/v1"
+        kind = "Job"
+        fields = {"suspend": True, **tries}
     else:
-        policy, version, fields = plan.policy, "apps/v1", {"replicas": 0, "selector": selector, "revisionHistoryLimit": 0}
+        policy = plan.policy
+        version = "apps/v1"
+        fields = {"replicas": 0, "selector": selector, "revisionHistoryLimit": 0}
         if any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes):
             kind = "StatefulSet"
             fields["ordinals"] = {"start": key.replica}  # programs read their number from the end of their host's name

@@ -16,7 +16,8 @@ def resources_of(together: Sequence[ContainerResources], *, gpu_resource: str = 
     Each request is named, also where it is 0: a quota refuses a pod that leaves one out. A limit is the same figure, and is
     absent where one of them asks for none. The request is then that one's: a LimitRange's default limit has to cover it.
     """
-    cpu, disk = [container.cpu_milli for container in together], [container.disk_bytes for container in together]
+    cpu = [container.cpu_milli for container in together]
+    disk = [container.disk_bytes for container in together]
     memory = [container.memory_bytes for container in together]
     requests = {
         "cpu": format_cpu(sum(cpu) if all(cpu) else 0),

@@ -51,13 +51,16 @@ def objects_of(desired: DesiredInstance, surroundings: PodSurroundings) -> Insta
 
 
 def _objects(desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurroundings) -> InstanceObjects:
-    key, settings = desired.key, surroundings.settings
+    key = desired.key
+    settings = surroundings.settings
     if lacking := refusal(needs_of(desired.spec), settings, own=desired.own, registry_hosts=surroundings.registry_hosts):
         raise Forbidden(f"this node cannot give {lacking}", hint="remove it from the template, or let another node run it")
     data = [volume for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
     shared = sorted({claim_name(volume) for volume in data if not is_replicas_own(volume, desired)})
     _check_own_claims(desired, [volume for volume in data if is_replicas_own(volume, desired)])
-    values, logins, logins_name = SecretValues(key), login_file(plan), f"{key.text}-logins"
+    values = SecretValues(key)
+    logins = login_file(plan)
+    logins_name = f"{key.text}-logins"
     writer = PodWriter(desired=desired, plan=plan, surroundings=surroundings, values=values)
     pod = writer.spec(logins=logins_name if logins else "")
     secrets = values.secrets()

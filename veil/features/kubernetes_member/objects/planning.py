@@ -22,7 +22,8 @@ _ASKED_ABOUT = re.compile(r"/([^/)]*)\)")
 
 def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
     """Returns the Instance's plan. Raises InvalidInput; KeyError, TypeError, AttributeError."""
-    asked, nowhere = desired.resources.containers, Path()
+    asked = desired.resources.containers
+    nowhere = Path()
     surroundings = Surroundings(
         node=node,
         log_paths=LogPaths(nowhere),

@@ -46,7 +46,9 @@ class PodWriter:
 
         Raises Forbidden; KeyError, TypeError, ValueError.
         """
-        template, plan, surroundings = self.plan.template, self.plan, self.surroundings
+        template = self.plan.template
+        plan = self.plan
+        surroundings = self.surroundings
         volumes = PodVolumes(plan, self.values)
         inits = zip(plan.inits, template.get("initContainers") or (), strict=True)
         containers = zip(plan.containers, template["containers"], strict=True)
@@ -78,7 +80,8 @@ class PodWriter:
         return min(self.plan.grace_s, int(self.surroundings.grace_max_s))
 
     def _runtime_class(self) -> Obj:
-        wanted, offered = class_of(self.desired.spec), self.surroundings.settings.runtime_classes or ((RUNC, ""),)
+        wanted = class_of(self.desired.spec)
+        offered = self.surroundings.settings.runtime_classes or ((RUNC, ""),)
         class_name = next((cluster_name for name, cluster_name in offered if wanted in ("", name)), None)
         if class_name is None:
             raise Forbidden(
@@ -105,7 +108,8 @@ class PodWriter:
     def _container(self, planned: Planned, declared: Mapping[str, Any], volumes: PodVolumes) -> Obj:
         if not is_label(planned.name):
             raise ValueError("a container's name is invalid")
-        spec, surroundings = planned.spec, self.surroundings
+        spec = planned.spec
+        surroundings = self.surroundings
         node_address = surroundings.node_address if self.plan.network is not None else None
         fields = {
             "name": planned.name,

@@ -50,7 +50,8 @@ def data_for(running: Obj, wanted: Obj, values: Obj) -> dict[str, str]:
 
     A pod's spec is fixed. So it gets no new file, and equal values that share a key change only together.
     """
-    present, by_key = _keys_by_use(wanted), dict[str, set[str | None]]()
+    present = _keys_by_use(wanted)
+    by_key = dict[str, set[str | None]]()
     for use, key in _keys_by_use(running).items():
         by_key.setdefault(key, set()).add(present.get(use))
     return {
@@ -59,7 +60,8 @@ def data_for(running: Obj, wanted: Obj, values: Obj) -> dict[str, str]:
 
 
 def _keys_by_use(controller: Obj) -> dict[tuple[str, ...], str]:
-    pod, keys = controller["spec"]["template"]["spec"], dict[tuple[str, ...], str]()
+    pod = controller["spec"]["template"]["spec"]
+    keys = dict[tuple[str, ...], str]()
     items = {volume["name"]: volume.get("secret", {}).get("items", ()) for volume in pod.get("volumes", ())}
     for container in (*pod.get("initContainers", ()), *pod["containers"]):
         for variable in container.get("env", ()):

@@ -29,7 +29,8 @@ _API_SERVER_VARIABLES = (
 Veil sets them empty, so that no program asks that server.
 """
 
-_OWN, _NODE = addresses.FIELDS["status.podIP"], addresses.FIELDS["status.hostIP"]
+_OWN = addresses.FIELDS["status.podIP"]
+_NODE = addresses.FIELDS["status.hostIP"]
 _NAME = re.compile(r"[ -<>-~]+")
 """Kubernetes takes printable ASCII without the equals sign as a variable's name."""
 

@@ -63,7 +63,8 @@ class PodVolumes:
         )
 
     def _mount(self, mount: _RequestedMount, inner_files: Sequence[_RequestedMount]) -> Obj:
-        volume, sub_path = mount.volume, mount.sub_path
+        volume = mount.volume
+        sub_path = mount.sub_path
         if volume.kind is VolumeKind.CLAIM:
             name = self._add(claim_name(volume), {"persistentVolumeClaim": {"claimName": claim_name(volume)}})
             sub_path = (DATA_FOLDER, *sub_path)

@@ -64,7 +64,8 @@ def _pod_total(spec: Obj, gpu_resource: str, side: str) -> Figures:
     def figures_of(container: Obj) -> Figures:
         return read((container.get("resources") or {}).get(side))
 
-    sidecars = starting = NOTHING
+    sidecars = NOTHING
+    starting = NOTHING
     for container in spec.get("initContainers") or ():
         meanwhile = together((sidecars, figures_of(container)))
         starting = each(max, starting, meanwhile)

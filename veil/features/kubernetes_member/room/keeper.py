@@ -67,7 +67,8 @@ class PlaceholderKeeper:
         """Brings the placeholders in line with the quota's rest. Raises RuntimeUnavailable."""
         if not self._capacity.is_current:
             return
-        survey, now_s = self._capacity.survey, self._clock.monotonic_s()
+        survey = self._capacity.survey
+        now_s = self._clock.monotonic_s()
         states = {placeholder.state for placeholder in survey.placeholders}
         if PlaceholderState.ENDED in states:
             self._paused_until_s = now_s + ENDED_PAUSE_S

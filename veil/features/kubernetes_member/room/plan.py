@@ -63,7 +63,8 @@ def plan(
         for placeholder in staying
         if placeholder.state is not PlaceholderState.ENDED and placeholder.machine not in useless
     ]
-    gap, kept = replace(wanted, gpu_count=min(wanted.gpu_count, PLACEHOLDERS_MAX // 2)), list[PlaceholderPod]()
+    gap = replace(wanted, gpu_count=min(wanted.gpu_count, PLACEHOLDERS_MAX // 2))
+    kept = list[PlaceholderPod]()
     for placeholder in _best_first(usable):
         if len(kept) < most and fits(placeholder.figures, gap):
             kept.append(placeholder)

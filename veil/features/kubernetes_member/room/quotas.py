@@ -85,10 +85,12 @@ def given_quota(
     lines = []
     for quota in quotas:
         spec = quota.get("spec") or {}
-        instances, placeholders = _counts(spec, settings.instance_priority), _counts(spec, settings.placeholder_priority)
+        instances = _counts(spec, settings.instance_priority)
+        placeholders = _counts(spec, settings.placeholder_priority)
         for name, quantity in _hard(quota).items():
             if name in fields and (instances or placeholders):
-                field, pods = fields[name], limits if name.startswith("limits.") else others
+                field = fields[name]
+                pods = limits if name.startswith("limits.") else others
                 counted = [figures for priority, figures in pods if _counts(spec, priority)]
                 taken = len(counted) if field == PODS_FIELD else sum(getattr(figures, field) for figures in counted)
                 room = max(0, amount(field, quantity) - taken)

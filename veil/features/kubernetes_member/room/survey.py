@@ -84,7 +84,9 @@ class RoomSurvey:
         by_owner: dict[Hashable, list[InstancePod]] = {key: [] for key in promises}
         for pod in self.instances:
             by_owner.setdefault(pod.owner, []).append(pod)
-        landed, waiting, nominated = [], [], []
+        landed = []
+        waiting = []
+        nominated = []
         for owner, pods in by_owner.items():
             promised = promises.get(owner, NOTHING)
             unscheduled = [pod.figures for pod in pods if not pod.has_machine]
@@ -116,9 +118,13 @@ class RoomSurvey:
 
 def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSettings) -> RoomSurvey:
     """Reads all pods and all quotas of the namespace."""
-    placeholders, instances, others, limits = [], [], [], []
+    placeholders = []
+    instances = []
+    others = []
+    limits = []
     for pod in pods:
-        figures, priority = requests_of(pod["spec"], settings.gpu_resource), pod["spec"].get("priorityClassName", "")
+        figures = requests_of(pod["spec"], settings.gpu_resource)
+        priority = pod["spec"].get("priorityClassName", "")
         role = (pod["metadata"].get("labels") or {}).get(ROLE)
         if role == PodRole.PLACEHOLDER:
             placeholders.append(_placeholder(pod, figures))
@@ -135,7 +141,8 @@ def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSetti
 
 
 def _placeholder(pod: Obj, figures: Figures) -> PlaceholderPod:
-    metadata, status = metadata_of(pod), pod.get("status") or {}
+    metadata = metadata_of(pod)
+    status = pod.get("status") or {}
     waits_for = {
         (container.get("state") or {}).get("waiting", {}).get("reason") for container in status.get("containerStatuses") or ()
     }
@@ -152,7 +159,8 @@ def _placeholder(pod: Obj, figures: Figures) -> PlaceholderPod:
 
 
 def _instance(pod: Obj, figures: Figures) -> InstancePod:
-    uid, has_machine = pod["metadata"]["uid"], bool(pod["spec"].get("nodeName"))
+    uid = pod["metadata"]["uid"]
+    has_machine = bool(pod["spec"].get("nodeName"))
     is_nominated = not has_machine and bool((pod.get("status") or {}).get("nominatedNodeName"))
     return InstancePod(
         owner=instance_of(pod) or uid,

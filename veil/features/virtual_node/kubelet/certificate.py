@@ -66,7 +66,8 @@ class ServingCertificate:
                 await asyncio.sleep(RETRY_S)
                 continue
             self._use(chain)
-            self.problem, self._valid_until_s = None, x509.load_pem_x509_certificate(chain).not_valid_after_utc.timestamp()
+            self._valid_until_s = x509.load_pem_x509_certificate(chain).not_valid_after_utc.timestamp()
+            self.problem = None
             await asyncio.sleep(max(RETRY_S, (self._valid_until_s - self._clock.now_s()) * RENEW_AFTER))
 
     def _note(self, reason: str, message: str) -> None:
@@ -84,7 +85,8 @@ class ServingCertificate:
             await self._client.update(SIGNING_REQUESTS, request | {"status": approval}, subresource="approval")
         elif self.problem is None:
             log.info("the next certificate waits for: kubectl certificate approve %s", COMPONENT)
-        backoff, unapproved_s = Backoff(), self._clock.monotonic_s()
+        backoff = Backoff()
+        unapproved_s = self._clock.monotonic_s()
         while not (chain := request.get("status", {}).get("certificate")):
             verdicts = {condition["type"]: condition for condition in request.get("status", {}).get("conditions", ())}
             if refusal := verdicts.get("Denied") or verdicts.get("Failed"):

@@ -25,13 +25,18 @@ class UseCounters:
 
     def exposition(self, pods: Iterable[Obj], used: Iterable[Obj], now_s: float) -> str:
         """Returns the text for the Node's ``pods``, from the PodMetrics of Veil."""
-        before, self._containers_s = self._containers_s, {}
+        before = self._containers_s
+        self._containers_s = {}
         samples: dict[str, float] = {}
-        node_bytes, passed_s = 0, max(0.0, now_s - self._at_s)
+        node_bytes = 0
+        passed_s = max(0.0, now_s - self._at_s)
         for labels, began_s, usage in _running(pods, used):
-            cores, size_bytes, run = float(amount(usage["cpu"])), int(amount(usage["memory"])), (labels, began_s)
+            cores = float(amount(usage["cpu"]))
+            size_bytes = int(amount(usage["memory"]))
+            run = (labels, began_s)
             counter_s = before[run] + cores * passed_s if run in before else max(_FIRST_S, cores * (now_s - began_s))
-            samples[f"container_cpu_usage_seconds_total{labels}"] = self._containers_s[run] = counter_s
+            samples[f"container_cpu_usage_seconds_total{labels}"] = counter_s
+            self._containers_s[run] = counter_s
             samples[f"container_memory_working_set_bytes{labels}"] = size_bytes
             samples[f"container_start_time_seconds{labels}"] = began_s
             self._node_s += cores * passed_s
@@ -45,7 +50,8 @@ def _running(pods: Iterable[Obj], used: Iterable[Obj]) -> Iterator[tuple[str, fl
     """Yields the labels, start and use of each container. The labels have only names that Kubernetes has validated."""
     usages = {(pod["metadata"]["name"], container["name"]): container["usage"] for pod in used for container in pod["containers"]}
     for pod in pods:
-        metadata, status = pod["metadata"], pod["status"]
+        metadata = pod["metadata"]
+        status = pod["status"]
         for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
             began = container["state"].get("running", {}).get("startedAt")
             if began and (usage := usages.get((remote_name(metadata["uid"]), container["name"]))):

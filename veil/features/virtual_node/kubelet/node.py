@@ -55,7 +55,8 @@ class NodeRegistration:
 
     async def renew(self) -> None:
         """Registers the Node, and renews its status and its Lease. Raises ConfigInvalid if a machine has the Node's name."""
-        name, node = self._settings.node_name, await self._registered()
+        name = self._settings.node_name
+        node = await self._registered()
         conditions = self._conditions(node["status"].get("conditions", []))
         if node["status"] != self._written or conditions != node["status"].get("conditions"):
             status = await self._description() | {"conditions": conditions}
@@ -86,7 +87,8 @@ class NodeRegistration:
 
         Raises ConfigInvalid for another providerID, which Kubernetes never changes.
         """
-        settings, spec = self._settings, dict(node["spec"])
+        settings = self._settings
+        spec = dict(node["spec"])
         labels = _NO_MACHINE | {"kubernetes.io/hostname": settings.node_name} | node["metadata"].get("labels", {})
         labels |= settings.node_labels | {NODE_LABEL: labels.get(NODE_LABEL, "true")}
         if (_TAINT in spec.get("taints", ())) != settings.taint:
@@ -114,7 +116,8 @@ class NodeRegistration:
         }
 
     def _conditions(self, present: list[Obj]) -> list[Obj]:
-        problem, now = self._veil.pods.problem, rfc3339(self._clock.now_s())
+        problem = self._veil.pods.problem
+        now = rfc3339(self._clock.now_s())
         wanted = {
             "Ready": ("True", "VirtualNodeReady", "the virtual node is running"),
             "VeilUnreachable": ("True", problem.reason, problem.message) if problem else ("False", "Connected", "Veil answers"),

@@ -76,8 +76,10 @@ class KubeletServer:
 
     async def _guard(self, request: _Request) -> None:
         """Authorizes a request, and routes it. A session needs the verb create, even when it comes as the GET of a WebSocket."""
-        client, route = self._cluster.client, request.path[0]
-        verb, subresource = "create" if route in _SESSIONS else "get", "metrics" if route == "metrics" else "proxy"
+        client = self._cluster.client
+        route = request.path[0]
+        verb = "create" if route in _SESSIONS else "get"
+        subresource = "metrics" if route == "metrics" else "proxy"
         caller = await identify(client, request.writer.get_extra_info("peercert"), request.headers.get("Authorization", ""))
         if caller is None:
             request.answer(HTTPStatus.UNAUTHORIZED, "Unauthorized")
@@ -154,7 +156,8 @@ async def _read_request(reader: asyncio.StreamReader, writer: asyncio.StreamWrit
         async with asyncio.timeout(HEAD_TIMEOUT_S):
             line, _, rest = (await reader.readuntil(_END_OF_HEAD)).partition(b"\r\n")
         method, target, _version = line.decode("ascii").split(" ")
-        headers, url = http.client.parse_headers(io.BytesIO(rest)), urlsplit(target)
+        headers = http.client.parse_headers(io.BytesIO(rest))
+        url = urlsplit(target)
     except (ValueError, asyncio.LimitOverrunError, http.client.HTTPException):
         return None
     query = parse_qsl(url.query, keep_blank_values=True)

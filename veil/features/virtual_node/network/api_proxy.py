@@ -65,7 +65,8 @@ class ApiProxy:
     def __init__(self, pem: str, server: tuple[str, int], account: Path = ACCOUNT) -> None:
         self._serving = serving_context(pem)
         self._client_context = ssl.create_default_context(cafile=account / "ca.crt")
-        self._server, self._account = server, account
+        self._server = server
+        self._account = account
         self._requests: set[asyncio.Task[None]] = set()
 
     def connect(self) -> socket.socket:
@@ -80,7 +81,8 @@ class ApiProxy:
         return near
 
     async def _serve(self, connection: socket.socket) -> None:
-        loop, reader = asyncio.get_running_loop(), asyncio.StreamReader()
+        loop = asyncio.get_running_loop()
+        reader = asyncio.StreamReader()
         protocol = asyncio.StreamReaderProtocol(reader)
         transport, _ = await loop.connect_accepted_socket(lambda: protocol, connection, ssl=self._serving)
         writer = asyncio.StreamWriter(transport, protocol, reader, loop)

@@ -26,11 +26,15 @@ class Junction:
     """Serves the links of the Pod ``uid``, one at a time. It calls ``changed`` when :attr:`is_linked` changes."""
 
     def __init__(self, veil: KubeConfig, uid: str, rules: Callable[[], StandInRules], changed: Callable[[], None]) -> None:
-        self._veil, self._name = veil, remote_name(uid)
-        self._rules, self._changed = rules, changed
+        self._veil = veil
+        self._name = remote_name(uid)
+        self._rules = rules
+        self._changed = changed
         self._link: asyncio.StreamWriter | None = None
         self._uplink: aiohttp.ClientWebSocketResponse | None = None
-        self._started, self._news, self._outdated = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self._started = asyncio.Event()
+        self._news = asyncio.Event()
+        self._outdated = asyncio.Event()
         self._turn = asyncio.Lock()
         self.is_linked = False
         self.problem = ""
@@ -66,7 +70,8 @@ class Junction:
 
     def _set_linked(self, is_linked: bool) -> None:
         if is_linked != self.is_linked:
-            self.is_linked, self.problem = is_linked, ""
+            self.is_linked = is_linked
+            self.problem = ""
             self._changed()
 
     async def _send_rules(self, link: asyncio.StreamWriter) -> None:
@@ -85,7 +90,8 @@ class Junction:
 
     async def _attach(self, link: asyncio.StreamWriter) -> None:
         await self._started.wait()
-        backoff, path = Backoff(*ATTACH_AGAIN_S), PODS.path(self._veil.namespace, self._name, "uplink")
+        backoff = Backoff(*ATTACH_AGAIN_S)
+        path = PODS.path(self._veil.namespace, self._name, "uplink")
         while True:
             self._news.clear()
             try:

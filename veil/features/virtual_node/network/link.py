@@ -14,7 +14,8 @@ from veil.host.uplink.frames import TCP, FlowTarget
 SERVER_NAME = "link.veil.dev"
 """The name in the virtual node's certificate. Nothing resolves it."""
 
-RULES, FROM_HOST = b"r", b"h"
+RULES = b"r"
+FROM_HOST = b"h"
 
 DUMMY_TOKEN = "replaced-by-the-stand-in"  # noqa: S105 - it opens nothing
 API_PORT = 443

@@ -26,7 +26,8 @@ def stand_in_name(pod: Obj) -> str:
 
 def uses_api(pod: Obj, settings: VirtualNodeSettings) -> bool:
     """True if the Pod has a token, and the chart lets its account use the API."""
-    opened, spec = settings.opened(pod["metadata"]["namespace"]), pod["spec"]
+    opened = settings.opened(pod["metadata"]["namespace"])
+    spec = pod["spec"]
     sources = [source for volume in spec.get("volumes", ()) for source in volume.get("projected", {}).get("sources") or ()]
     is_listed = opened is not None and opened.allows_api(spec.get("serviceAccountName", "default"))
     return is_listed and any("serviceAccountToken" in source for source in sources)

@@ -28,7 +28,8 @@ def labels_for(pod: Obj, policies: Iterable[Obj]) -> dict[str, str]:
 
 
 def _selectors(policy: Obj, namespace: str) -> Iterator[Obj]:
-    spec, is_here = policy["spec"], policy["metadata"]["namespace"] == namespace
+    spec = policy["spec"]
+    is_here = policy["metadata"]["namespace"] == namespace
     if is_here:
         yield spec.get("podSelector", {})
     for rule in (*spec.get("ingress", ()), *spec.get("egress", ())):

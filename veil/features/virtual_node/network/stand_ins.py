@@ -63,7 +63,8 @@ class _Namespace:
     """Follows the pods and Services of a namespace while it has stand-ins."""
 
     def __init__(self, scope: WatchScope) -> None:
-        self.pods, self.services = Mirror(scope, PODS), Mirror(scope, CORE_SERVICES)
+        self.pods = Mirror(scope, PODS)
+        self.services = Mirror(scope, CORE_SERVICES)
         self.tasks = [
             asyncio.create_task(restart_on_error("a namespace's mirror", mirror.run)) for mirror in (self.pods, self.services)
         ]
@@ -95,7 +96,10 @@ class StandIns:
     def __init__(
         self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: KubeConfig, changed: Callable[[str], None]
     ) -> None:
-        self._settings, self._cluster, self._veil, self._changed = settings, cluster, veil, changed
+        self._settings = settings
+        self._cluster = cluster
+        self._veil = veil
+        self._changed = changed
         self._client = cluster.client
         self._authority = DerivedAuthority(settings.key, "link")
         self._served: dict[str, _Served] = {}
@@ -135,7 +139,8 @@ class StandIns:
 
         Raises InvalidInput if it cannot be made or does not start, StandInLost, and what the API server answers.
         """
-        served, address = self._serve(pod), pod.get("status", {}).get("podIP", "") if started else ""
+        served = self._serve(pod)
+        address = pod.get("status", {}).get("podIP", "") if started else ""
         namespace_view = self._namespaces[served.namespace]
         if started:
             served.junction.attach_soon()
@@ -156,7 +161,9 @@ class StandIns:
 
     async def remove(self, pod: Obj) -> None:
         """Ends the Pod's network. Raises what the API server answers."""
-        uid, namespace, name = pod["metadata"]["uid"], pod["metadata"]["namespace"], stand_in_name(pod)
+        uid = pod["metadata"]["uid"]
+        namespace = pod["metadata"]["namespace"]
+        name = stand_in_name(pod)
         self._forget(uid)
         if uid in self._removed:
             return
@@ -170,7 +177,8 @@ class StandIns:
 
     async def _keep(self, pod: Obj, served: _Served, pod_address: str, *, started: bool) -> str:
         """Creates or updates the stand-in, and returns its address; empty if it has none yet."""
-        name, user_policies = stand_in_name(pod), [policy for policy in self._policies.objects.values() if not _pod_of(policy)]
+        name = stand_in_name(pod)
+        user_policies = [policy for policy in self._policies.objects.values() if not _pod_of(policy)]
         stand_in = self._namespaces[served.namespace].pods.objects.get(name) or await self._client.find(
             PODS, name, served.namespace
         )
@@ -244,15 +252,18 @@ class StandIns:
     # what is followed
 
     def _serve(self, pod: Obj) -> _Served:
-        uid, namespace = pod["metadata"]["uid"], pod["metadata"]["namespace"]
+        uid = pod["metadata"]["uid"]
+        namespace = pod["metadata"]["namespace"]
         if namespace not in self._namespaces:
-            space = self._namespaces[namespace] = _Namespace(WatchScope(self._client, namespace))
+            space = _Namespace(WatchScope(self._client, namespace))
+            self._namespaces[namespace] = space
             for mirror in (space.pods, space.services):
                 mirror.subscribe(partial(self._on_object, space), partial(self._wake_all, namespace))
         if uid not in self._served:
             space = self._namespaces[namespace]
             junction = Junction(self._veil, uid, lambda: self._rules(served, space), partial(self._changed, uid))
-            served = self._served[uid] = _Served(namespace, DerivedAuthority(self._settings.key, f"api {uid}"), junction)
+            served = _Served(namespace, DerivedAuthority(self._settings.key, f"api {uid}"), junction)
+            self._served[uid] = served
             self._removed.discard(uid)
         return self._served[uid]
 
@@ -325,7 +336,8 @@ class StandIns:
                 served.junction.review_rules()
 
     def _rules(self, served: _Served, space: _Namespace) -> StandInRules:
-        (pods, services), settings = space.reached, self._settings
+        (pods, services) = space.reached
+        settings = self._settings
         dns = [service_key(FlowTarget(protocol, settings.network.dns, 53)) for protocol in (TCP, UDP)]
         return StandInRules(
             pods=[address for address in pods if address != settings.address],

@@ -60,7 +60,8 @@ class Provisioner:
         return is_open and selected == (DRIVER, self._settings.node_name)
 
     async def _provision(self, claim: Obj) -> None:
-        metadata, spec = claim["metadata"], claim["spec"]
+        metadata = claim["metadata"]
+        spec = claim["spec"]
         if self._settings.opened(metadata["namespace"]) is None:
             raise InvalidInput(closed(metadata["namespace"]))
         if spec["storageClassName"] != CLASS:  # another class may promise to retain the data
@@ -80,7 +81,8 @@ def _is_given_up(volume: Obj) -> bool:
 
 
 def _volume_for(claim: Obj, node_name: str) -> Obj:
-    metadata, spec = claim["metadata"], claim["spec"]
+    metadata = claim["metadata"]
+    spec = claim["spec"]
     on_node = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node_name]}
     return {
         "metadata": {

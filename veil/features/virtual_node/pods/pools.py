@@ -22,7 +22,8 @@ LOOK_S = 20.0
 
 def wanted_pools(settings: VirtualNodeSettings, mark: str) -> dict[str, Obj]:
     """Returns the specs of the wanted TaskPools, by name."""
-    values, pools = settings.pool, {}
+    values = settings.pool
+    pools = {}
     for opened in settings.namespaces.values() if values.enabled else ():
         name = _pool_name(values, opened, mark)
         spec = {

@@ -90,7 +90,8 @@ class RemotePods:
         if (pod := self._cluster.pods.objects.get(uid)) is None:
             await self._forget(uid)
             return None
-        draft, ready_s = self._draft_of(pod), self._time_until_unready_s(pod)
+        draft = self._draft_of(pod)
+        ready_s = self._time_until_unready_s(pod)
         try:
             remote = self._veil.pods.objects.get(remote_name(uid)) or await self._find(uid)
             if "deletionTimestamp" in pod["metadata"] or holds(pod, STOPPING):
@@ -122,7 +123,8 @@ class RemotePods:
 
     def _time_until_unready_s(self, pod: Obj) -> float | None:
         """Returns how long a running Pod that cannot be reached still counts as ready; None for any other Pod."""
-        uid, now_s = pod["metadata"]["uid"], self._cluster.clock.monotonic_s()
+        uid = pod["metadata"]["uid"]
+        now_s = self._cluster.clock.monotonic_s()
         if pod["status"]["phase"] != "Running" or self._is_reachable(uid, has_address="podIP" in pod["status"]):
             self._unreached_since_s.pop(uid, None)
             return None

@@ -145,7 +145,8 @@ class StatusDraft:
 
     def pod(self) -> Obj:
         """Returns the Pod with the new status, and the conditions that follow from it."""
-        spec, inits = self._pod["spec"], self._status.get("initContainerStatuses", ())
+        spec = self._pod["spec"]
+        inits = self._status.get("initContainerStatuses", ())
         sidecars = {
             container["name"] for container in spec.get("initContainers", ()) if container.get("restartPolicy") == "Always"
         }

@@ -30,7 +30,8 @@ _DROPPED_CONTAINER_FIELDS = {"envFrom", "resizePolicy", "stdin", "stdinOnce", "t
 def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: OpenedNamespace, settings: VirtualNodeSettings) -> Obj:
     """Returns the Pod for Veil's API. Only its name and its organisations are public. Raises InvalidInput."""
     pod = pod if network.address else _without_account(pod)
-    metadata, written = pod["metadata"], pod["spec"]
+    metadata = pod["metadata"]
+    written = pod["spec"]
     downward = DownwardApi(pod, network.address, pod["status"].get("hostIP", settings.address), settings.budget)
     files = VolumeFiles(sources, downward, network.token, network.authority)
     logins = list(files.logins(pod))
@@ -112,7 +113,8 @@ def _figures(written: Obj) -> Obj:
 
 
 def _resolver(pod: Obj, network: NetworkValues) -> Obj:
-    own, domain = pod["spec"].get("dnsConfig", {}), network.domain
+    own = pod["spec"].get("dnsConfig", {})
+    domain = network.domain
     searches = (*searched_domains(pod["metadata"]["namespace"], domain), *own.get("searches", ()))
     options = {option["name"]: option for option in ({"name": "ndots", "value": str(NDOTS)}, *own.get("options", ()))}
     return {

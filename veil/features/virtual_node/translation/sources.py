@@ -66,7 +66,8 @@ def parts_of(volume: Obj) -> list[Obj]:
 
 async def gather(client: ApiClient, pod: Obj, opened: OpenedNamespace) -> PodSources:
     """Reads the objects that the Pod names. Raises InvalidInput for a Secret or a claim that it cannot take along."""
-    namespace, sources = pod["metadata"]["namespace"], PodSources()
+    namespace = pod["metadata"]["namespace"]
+    sources = PodSources()
     for resource, name in dict.fromkeys((kind, name) for source in _sources(pod) for kind, name, _ in _references(source)):
         if name and (obj := await client.find(resource, name, namespace)) is not None:
             sources.contents[resource.kind, name] = (
@@ -130,7 +131,8 @@ async def _remote_claim(client: ApiClient, name: str, namespace: str) -> str:
     """Returns the claim's name in Veil. A claim's author can name any volume, so the volume has to name this claim too."""
     claim = await client.find(CORE_CLAIMS, name, namespace)
     if claim and claim["spec"].get("volumeName") and (volume := await client.find(VOLUMES, claim["spec"]["volumeName"])):
-        source, holder = volume["spec"].get("csi", {}), volume["spec"].get("claimRef", {})
+        source = volume["spec"].get("csi", {})
+        holder = volume["spec"].get("claimRef", {})
         if source.get("driver") == DRIVER and holder.get("uid") == claim["metadata"]["uid"]:
             return str(source["volumeHandle"])
     raise InvalidInput(f"the claim {name} is not bound to a volume in Veil: create it with storageClassName: {CLASS}")

@@ -24,7 +24,8 @@ class ContainerVariables:
         for source in container.get("envFrom", ()):
             self.values |= {source.get("prefix", "") + key: _text(key, data) for key, data in sources.chosen(source).items()}
         for entry in container.get("env", ()):
-            name, source = entry["name"], entry.get("valueFrom")
+            name = entry["name"]
+            source = entry.get("valueFrom")
             if source is None:
                 self.values[name] = self.expanded(entry.get("value", ""))
             elif names_object(source):
@@ -55,15 +56,19 @@ def _text(key: str, data: bytes) -> str:
 
 def _links(service: Obj) -> Iterator[tuple[str, str]]:
     """Yields the variables of a Service, with those of Docker's links."""
-    address, ports = service["spec"].get("clusterIP", "None"), service["spec"].get("ports", ())
+    address = service["spec"].get("clusterIP", "None")
+    ports = service["spec"].get("ports", ())
     if address == "None" or not ports:
         return
-    prefix, host = _variable(service["metadata"]["name"]), f"[{address}]" if ":" in address else address
+    prefix = _variable(service["metadata"]["name"])
+    host = f"[{address}]" if ":" in address else address
     yield f"{prefix}_SERVICE_HOST", address
     yield f"{prefix}_SERVICE_PORT", str(ports[0]["port"])
     for port in ports:
-        number, protocol = str(port["port"]), port["protocol"].lower()
-        url, link = f"{protocol}://{host}:{number}", f"{prefix}_PORT_{number}_{protocol.upper()}"
+        number = str(port["port"])
+        protocol = port["protocol"].lower()
+        url = f"{protocol}://{host}:{number}"
+        link = f"{prefix}_PORT_{number}_{protocol.upper()}"
         if port is ports[0]:
             yield f"{prefix}_PORT", url
         if "name" in port:

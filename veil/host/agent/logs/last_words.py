@@ -9,7 +9,8 @@ from veil.base.durable import replace_file, replacing
 from veil.host.agent.logs.files import previous_of
 from veil.model.wire.peers.containers import LAST_WORDS_MAX_BYTES
 
-QUOTED_MAX_BYTES, QUOTED_MAX_LINES = 2048, 80
+QUOTED_MAX_BYTES = 2048
+QUOTED_MAX_LINES = 80
 """How much of a log is quoted in place of a missing termination message, as in Kubernetes."""
 
 

@@ -45,7 +45,8 @@ class LogReader:
             if not self._path.exists():
                 return
             self._parts = [_Part(path) for path in (*predecessors(self._path), self._path)]
-        first, offset = 0, 0
+        first = 0
+        offset = 0
         if oldest_s is not None:
             first, offset = _since(self._parts, oldest_s)
         if tail_lines is not None:
@@ -59,7 +60,8 @@ class LogReader:
         """Returns the next bytes, if any (``whole_lines``: up to the last newline, so that streams do not mix)."""
         self._follow_rotations()
         while self._parts:
-            part, growing = self._parts[0], len(self._parts) == 1
+            part = self._parts[0]
+            growing = len(self._parts) == 1
             chunk = part.next(whole_lines=whole_lines and growing)
             if not chunk and growing:
                 if not self._is_replaced():
@@ -143,7 +145,9 @@ class _Part:
 
     def next(self, *, whole_lines: bool) -> bytes:
         if self.size < self.offset:
-            self.offset, self.arrivals = 0, []  # cut by another program
+            # cut by another program
+            self.offset = 0
+            self.arrivals = []
         chunk = self.read(self.offset, CHUNK_BYTES)
         chunk = chunk[: chunk.rfind(b"\n") + 1] if whole_lines and len(chunk) < CHUNK_BYTES else chunk
         self.offset += len(chunk)
@@ -190,7 +194,8 @@ def _tail(parts: Sequence[_Part], lines: int) -> tuple[int, int]:
     """Returns the part and offset at which the last ``lines`` lines begin. A last line without a newline counts."""
     if lines <= 0:
         return len(parts) - 1, parts[-1].size
-    newlines, at_the_end = 0, True
+    newlines = 0
+    at_the_end = True
     for number in range(len(parts) - 1, -1, -1):
         part = parts[number]
         position = part.size

@@ -63,11 +63,13 @@ class MeasuredCapacity(PromisedCapacity):
         self._reserve = limits.reserve
         self._measure = measure or measure_machine
         self._disk_taken = disk_taken
-        self._own_bytes = self._each_bytes = 0
+        self._own_bytes = 0
+        self._each_bytes = 0
 
     def keep_memory(self, own_bytes: int, each_bytes: int) -> None:
         """Sets aside what the node itself uses, and what each Instance costs it besides what is promised."""
-        self._own_bytes, self._each_bytes = own_bytes, each_bytes
+        self._own_bytes = own_bytes
+        self._each_bytes = each_bytes
 
     def total(self) -> Figures:
         """Returns this node's part of the machine."""
@@ -113,11 +115,13 @@ class MachineSize:
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
         self._clock = clock
-        self._size, self._until_s = NOTHING, float("-inf")
+        self._size = NOTHING
+        self._until_s = float("-inf")
 
     def size(self) -> Figures:
         if (now_s := self._clock.monotonic_s()) >= self._until_s:
-            self._size, self._until_s = measure_machine(self._path), now_s + SIZE_KEPT_S
+            self._size = measure_machine(self._path)
+            self._until_s = now_s + SIZE_KEPT_S
         return self._size
 
 

@@ -49,7 +49,8 @@ class DiskAccount:
 
     def allowed_bytes(self) -> int:
         """Returns the size by which guests are evicted: the largest that the share has had within the time of a notice."""
-        guests, now_s = self._guests, self._clock.monotonic_s()
+        guests = self._guests
+        now_s = self._clock.monotonic_s()
         if not self._lent_s and guests.disk.is_mounted():  # the node may have restarted during a notice
             self._lent_s[guests.disk.size_bytes()] = now_s
         self._lent_s[guests.lent_bytes() or UNCOUNTABLE] = now_s
@@ -79,7 +80,8 @@ class DiskAccount:
         return size_bytes is not None and is_short(DiskSpace(total_bytes=size_bytes, used_bytes=self._used_bytes()))
 
     def use(self) -> GuestDiskUse:
-        guests, used_bytes = self._guests, self._used_bytes()
+        guests = self._guests
+        used_bytes = self._used_bytes()
         return GuestDiskUse(
             unpromised_bytes=used_bytes if self._unpromised_bytes is None else min(used_bytes, self._unpromised_bytes),
             kept_bytes=self._kept_bytes,

@@ -62,7 +62,8 @@ class DiskPart(NamedTuple):
 
 def parts_of(measured: Iterable[tuple[InstancePlan, Held]]) -> list[DiskPart]:
     """Returns the parts of these Instances, with a claim that several of them have only once. Pure."""
-    parts, claims = [], {}
+    parts = []
+    claims = {}
     for plan, held in measured:
         held_bytes = held.disk_bytes if held.lent_bytes is None else held.lent_bytes
         parts.append(DiskPart(held_bytes, requested_bytes(plan), held.lent_bytes is not None))

@@ -137,7 +137,8 @@ class Evictions:
         return parts_of((plan, held) for _, plan, held in measured)
 
     async def _look_at_guests(self) -> list[DiskPart]:
-        plans, size_bytes = self._present(in_share=True), self._volumes.guests.lent_bytes()
+        plans = self._present(in_share=True)
+        size_bytes = self._volumes.guests.lent_bytes()
         specs = [planned.spec for plan in plans.values() for planned in plan.everything]
         for spec in specs:
             if spec.stdout.parent.exists():  # it got its image, perhaps before the share or from an earlier agent
@@ -201,7 +202,8 @@ class Evictions:
     def record(self, key: ReplicaKey, eviction: Eviction) -> Trouble:
         """Notes an eviction, and returns when to restart: later each time, unless it went well for long in between."""
         self._pending.pop(key, None)
-        now_s, before = self._clock.now_s(), self._pauses.get(key)
+        now_s = self._clock.now_s()
+        before = self._pauses.get(key)
         if before is not None and now_s - before.until_s > BACKOFF_RESET_S:
             before = None
         pause = after_failure(before, reason=EVICTED, message=eviction.message, now_s=now_s)
@@ -266,9 +268,11 @@ async def _heaviest(
     choose again at once. Raises VeilError.
     """
     if pressure is Pressure.MEMORY:
-        least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and this instance was furthest above its request"
+        least = EVICTED_MIN_BYTES
+        why = "the node's memory is nearly used up and this instance was furthest above its request"
     else:
-        least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and this instance had the most"
+        least = EVICTED_MIN_PIDS
+        why = "the node's process ids are nearly used up and this instance had the most"
     taken = {key: await _excess_use(runtime, plan, pressure) for key, plan in plans.items()}
     worst = max(taken, key=lambda key: (taken[key], key), default=None)
     return (worst, why) if worst is not None and taken[worst] >= least else None

@@ -19,7 +19,8 @@ from veil.host.runtime.devices import NODE_TYPES, DeviceNode, Devices, DriverHoo
 from veil.model.kube_rules.quantity import format_bytes, parse_bytes
 from veil.model.wire.needs import NVIDIA
 
-MODEL, MEMORY = "veil.dev/gpu-model", "veil.dev/gpu-memory"
+MODEL = "veil.dev/gpu-model"
+MEMORY = "veil.dev/gpu-memory"
 """With these annotations of a device, or of its file, an operator says what no driver reports."""
 
 _CONTROL_DEVICES = ("nvidiactl", "nvidia-uvm", "nvidia-uvm-tools", "nvidia-modeset")
@@ -86,7 +87,8 @@ def find_gpus(
             described.append(_gpu_of(device))
         except ValueError as error:
             problems.append(f"{device.path}: {error}")
-    gpus, driver_problem = [_with_sysfs(gpu, sys) for gpu in _distinct(described)], ""
+    gpus = [_with_sysfs(gpu, sys) for gpu in _distinct(described)]
+    driver_problem = ""
     has_file = any(device.file.kind == f"{NVIDIA}/gpu" for device in devices)
     try:
         cards = {card.minor: card for card in nvml()}
@@ -110,7 +112,8 @@ def _gpu_entries(devices: Iterable[CdiDevice]) -> list[CdiDevice]:
 
 def _gpu_of(device: CdiDevice) -> Gpu:
     """Returns the GPU that a CDI device describes. Raises ValueError for a device that no container could use."""
-    common, edits = _resolved(device.file.container_edits), _resolved(device.entry.container_edits)
+    common = _resolved(device.file.container_edits)
+    edits = _resolved(device.entry.container_edits)
     if not (ids := _ids(edits.devices.nodes)):
         raise ValueError(f"{device.name} has no device node of its own, so Veil cannot keep it to one container")
     annotations = device.file.annotations | device.entry.annotations
@@ -149,7 +152,8 @@ def _resolved(edits: ContainerEdits) -> Edits:
 
 def _mount(edit: MountEdit) -> DriverMount:
     """Returns the mount of an edit. Without a type and options it is a bind mount, as in the specification's examples."""
-    options, destination = edit.options, os.path.normpath(edit.container_path)
+    options = edit.options
+    destination = os.path.normpath(edit.container_path)
     if {"bind", "rbind"}.isdisjoint(options):
         if edit.type not in ("", "bind", "none"):
             return DriverMount(source=edit.host_path, destination=destination, type=edit.type, options=options)
@@ -160,8 +164,11 @@ def _mount(edit: MountEdit) -> DriverMount:
 
 
 def _node(edit: NodeEdit) -> DeviceNode:
-    source, kind = edit.host_path or edit.path, edit.type.replace("u", "c")
-    major, minor, mode = edit.major, edit.minor, 0o666
+    source = edit.host_path or edit.path
+    kind = edit.type.replace("u", "c")
+    major = edit.major
+    minor = edit.minor
+    mode = 0o666
     is_complete = kind == "p" or bool(kind and major)
     try:
         node_stat = os.stat(source)
@@ -175,7 +182,9 @@ def _node(edit: NodeEdit) -> DeviceNode:
             raise ValueError(f"{source} is no device node" + (f" of type {kind}" if kind else ""))
         if major and (major, minor) != (os.major(node_stat.st_rdev), os.minor(node_stat.st_rdev)):
             raise ValueError(f"{source} does not have the numbers {major}:{minor}")  # they may be another device's by now
-        kind, major, minor = actual_kind, os.major(node_stat.st_rdev), os.minor(node_stat.st_rdev)
+        kind = actual_kind
+        major = os.major(node_stat.st_rdev)
+        minor = os.minor(node_stat.st_rdev)
     return DeviceNode(
         path=edit.path,
         source=source,
@@ -248,7 +257,8 @@ def _without_file(cards: Iterable[NvidiaCard], dev: Path) -> tuple[list[Gpu], st
     def edits_of(paths: Iterable[Path]) -> Edits:
         return Edits(Devices(nodes=tuple(_node(NodeEdit(path=str(path), file_mode=0o666)) for path in paths)))
 
-    gpus, problem = [], ""
+    gpus = []
+    problem = ""
     for card in cards:
         try:
             common = edits_of(dev / name for name in _CONTROL_DEVICES if (dev / name).exists())

@@ -141,7 +141,9 @@ class Gpus:
 
     def _free(self, promised: Sequence[GpuRequest]) -> dict[bool, list[Gpu]]:
         """Returns the GPUs that none of these replicas has, for guests and for the owner."""
-        gpus, is_guest, share = self._usable(), {request.holder.text: request.guest for request in promised}, self._share()
+        gpus = self._usable()
+        is_guest = {request.holder.text: request.guest for request in promised}
+        share = self._share()
         held = {gpu.name: is_guest[holder] for gpu in gpus if (holder := self._holder_of(gpu)) in is_guest}
         return {guest: free_for(gpus, held, None if share is None else share.gpu_count, guest=guest) for guest in (True, False)}
 

@@ -273,7 +273,8 @@ class ImagePulls:
 
     def _note_failure(self, request: ImageRequest, message: str) -> None:
         """Records a failed pull. An attempt for a new Instance during the pause of the others does not make that pause longer."""
-        before, now_s = self._troubles.get(request), self._clock.now_s()
+        before = self._troubles.get(request)
+        now_s = self._clock.now_s()
         if before is not None and before.reason == IMAGE_PULL and before.holds(now_s):
             self._troubles[request] = replace(before, message=message)
         else:

@@ -58,7 +58,8 @@ class Measuring:
                 }
                 await asyncio.sleep(WINDOW_S)
             samples = {container.id: sample for container, _ in running if (sample := await self._take_sample(container.id))}
-            before, self._samples = self._samples, samples
+            before = self._samples
+            self._samples = samples
             return [
                 _used(key, container.labels[LABEL_CONTAINER], before[container.id], samples[container.id])
                 for container, key in running

@@ -196,7 +196,8 @@ def rules(
     workloads: dict[str, dict[str, list[IPv4Address]]] = {}
     for instance in instances:
         workloads.setdefault(instance.namespace, {}).setdefault(instance.workload, []).append(instance.address)
-    subnets, allowed = [*collapse_addresses([subnet, *pods.blocks])], [*allowed]
+    subnets = [*collapse_addresses([subnet, *pods.blocks])]
+    allowed = [*allowed]
     narrow = narrowed(workloads, policies or {}, subnets, {instance.namespace for instance in instances if instance.own})
     on_closed(narrow.closed)
     closed = collapse_addresses([*CLOSED, *subnets, *filter(is_lan, lans)])

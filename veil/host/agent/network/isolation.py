@@ -84,9 +84,11 @@ class Isolation:
         try:
             is_new = await self._table.put(text)
         except VeilError as error:
-            self.works, self.problem = False, error
+            self.works = False
+            self.problem = error
             raise
-        self.works, self.problem = True, None
+        self.works = True
+        self.problem = None
         if pods.blocks != self._passing:
             await self._pass_only(pods.blocks)
         return is_new

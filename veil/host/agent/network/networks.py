@@ -262,8 +262,11 @@ class Networks:
         self._attaching: dict[str, tuple[PortMapping, ...]] = {}
         """The host ports of the Instances that are being attached."""
         self._is_read = False
-        self._reading, self._rules_lock, self._naming = asyncio.Lock(), asyncio.Lock(), asyncio.Lock()
-        self._changes = self._changes_in_rules = 0
+        self._reading = asyncio.Lock()
+        self._rules_lock = asyncio.Lock()
+        self._naming = asyncio.Lock()
+        self._changes = 0
+        self._changes_in_rules = 0
         """How often the records have changed, and how many of these changes the rules have."""
         self._reported: list[Attached] | None = None
         self._policy_update: asyncio.Task[None] | None = None
@@ -465,7 +468,8 @@ class Networks:
         async with self._rules_lock:
             if self._changes_in_rules >= wanted and self._ways.isolation.works and not anyway:
                 return False
-            changes, attached = self._changes, self._attached()
+            changes = self._changes
+            attached = self._attached()
             if attached != self._reported:
                 await asyncio.to_thread(self._tell, attached)
                 self._reported = attached
@@ -558,7 +562,12 @@ class Networks:
     async def _detach(self, home: Path, record: _Record | None) -> None:
         namespace = home / NAMESPACE
         way = self._ways.links if (home / LINKED).exists() else self._ways.bridge
-        ports, result = (record.ports, record.result) if record is not None else ((), None)
+        if record is not None:
+            ports = record.ports
+            result = record.result
+        else:
+            ports = ()
+            result = None
         await way.detach(home.name, namespace if self._is_made(namespace) else None, ports, result)
 
     async def _read(self) -> None:
@@ -566,7 +575,8 @@ class Networks:
         async with self._reading:
             if not self._is_read:
                 self._records, self._without_namespace = await asyncio.to_thread(self._load)
-                self._is_read, self._changes = True, self._changes + 1
+                self._is_read = True
+                self._changes = self._changes + 1
                 # That agent may have ended before it loaded the rules for these records.
                 self._awaiting_rules = dict.fromkeys(self._records, self._changes)
                 self._stale_hosts |= {record.namespace for record in self._records.values()}
@@ -583,7 +593,8 @@ class Networks:
         return records, {instance for instance in records if not self._is_made(self.home(instance) / NAMESPACE)}
 
     def _make(self, network: Network, way: Links | cni.Plugins) -> None:
-        home, by_link = network.home, way is self._ways.links
+        home = network.home
+        by_link = way is self._ways.links
         home.mkdir(parents=True, mode=0o755)
         if by_link:
             (home / LINKED).touch()

@@ -59,7 +59,8 @@ def narrowed(
             chains_of[namespace], needs[namespace] = _read(spaces[namespace], policies[namespace], subnets)
         except LimitExceeded:
             needs[namespace] = RULES_MAX + 1
-    room, closed = RULES_MAX, []
+    room = RULES_MAX
+    closed = []
     for namespace in sorted(needs, key=lambda name: (name not in own, needs[name], name)):
         if needs[namespace] > room:
             chains_of[namespace], _ = _read(spaces[namespace], SHUT, subnets)

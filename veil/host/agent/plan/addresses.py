@@ -12,7 +12,8 @@ from veil.host.runtime.ports import ContainerSpec
 LABEL = "veil.dev/addresses"
 """This label of a container holds the addresses that it was made with."""
 
-_OWN, _NODE = "\0own\0", "\0node\0"
+_OWN = "\0own\0"
+_NODE = "\0node\0"
 """These marks stand for the addresses. No real variable or argument can contain a NUL."""
 
 FIELDS = {"status.podIP": _OWN, "status.podIPs": _OWN, "status.hostIP": _NODE, "status.hostIPs": _NODE}

@@ -16,11 +16,13 @@ from veil.model.kube_rules.ephemeral import OF_CONTAINERS, TARGET
 
 def plan_ephemeral(desired: DesiredInstance, container: Obj, plan_of: Callable[[DesiredInstance], InstancePlan]) -> Planned:
     """Returns the container as it should be. Only its author's node has validated it. Raises InvalidInput."""
-    plan, template = plan_of(desired), dict(desired.spec)
+    plan = plan_of(desired)
+    template = dict(desired.spec)
     try:
         alone = {"containers": [{name: container[name] for name in OF_CONTAINERS if name in container}]}
         filled = in_place(template | alone | {"initContainers": [], "volumes": [], "imagePullSecrets": []}, {})
-        mounts, mounted = container.get("volumeMounts") or (), [volume.name for volume in plan.volumes]
+        mounts = container.get("volumeMounts") or ()
+        mounted = [volume.name for volume in plan.volumes]
         if MISSING in filled or any(
             mount["name"] not in mounted or mount.keys() & {"subPath", "subPathExpr"} for mount in mounts
         ):

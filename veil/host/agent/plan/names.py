@@ -25,8 +25,10 @@ class OwnNames(NamedTuple):
 
 def names_of(desired: DesiredInstance) -> OwnNames:
     """Returns an Instance's names. Raises ValueError for an invalid name, InvalidInput for one that is too long."""
-    template, workload = desired.spec, desired.workload
-    instance, numbered = instance_name(workload, desired.key.generation, desired.key.replica), f"{workload}-{desired.key.replica}"
+    template = desired.spec
+    workload = desired.workload
+    instance = instance_name(workload, desired.key.generation, desired.key.replica)
+    numbered = f"{workload}-{desired.key.replica}"
     pod = {NUMBER: numbered, OWN_NAME: workload}.get(str(template.get("identity")), instance)
     rules = template.get(POD_RULES) or {}
     usual = host_name(numbered if rules.get("indexed") else pod)

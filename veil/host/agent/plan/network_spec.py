@@ -14,7 +14,11 @@ from veil.model.kube_rules.pod_names import PodNames
 from veil.model.manifest.datasets import datasets_of
 from veil.model.manifest.sidecars import lasting
 
-NAMESPACE, HOSTS, RESOLV, ALIASES, HOSTNAME = "netns", "hosts", "resolv.conf", "aliases", "hostname"
+NAMESPACE = "netns"
+HOSTS = "hosts"
+RESOLV = "resolv.conf"
+ALIASES = "aliases"
+HOSTNAME = "hostname"
 """These files are in the directory of an Instance's network."""
 
 UPLINK_NETWORKS_MAX = 32

@@ -112,7 +112,8 @@ def _container(container: Mapping[str, Any], objects: Objects, template: Obj) ->
                 variables |= {f"{source.get('prefix', '')}{name}": _literal(str(text), template) for name, text in texts.items()}
     replaced: list[tuple[str, str]] = []
     for entry in container.get("env") or ():
-        name, value = str(entry["name"]), _value(entry, objects, template)
+        name = str(entry["name"])
+        value = _value(entry, objects, template)
         if value is not None:
             if name in variables and POD_RULES in template:
                 replaced.append((name, variables[name]))  # the new value may name the old one
@@ -176,7 +177,9 @@ def _logins(template: Obj, volumes: list[Obj], objects: Objects) -> tuple[list[O
 
     The new names have a dot, which no other volume's name has.
     """
-    known, pull_secrets, all_volumes = {volume["name"] for volume in volumes}, [], list(volumes)
+    known = {volume["name"] for volume in volumes}
+    pull_secrets = []
+    all_volumes = list(volumes)
     for entry in template["imagePullSecrets"]:
         name = str(entry["name"])
         if name not in known:

@@ -43,11 +43,14 @@ def resolve(
     for name, resource, divisor, container in (match for value in values for match in _ASKED.findall(value)):
         reserved = figures.get(container or own, ContainerResources())
         if resource == "cpu":
-            amount, unit = reserved.cpu_milli or machine.cpu_milli, parse_cpu(divisor)
+            amount = reserved.cpu_milli or machine.cpu_milli
+            unit = parse_cpu(divisor)
         elif resource == "memory":
-            amount, unit = reserved.memory_bytes or machine.memory_bytes, parse_bytes(divisor)
+            amount = reserved.memory_bytes or machine.memory_bytes
+            unit = parse_bytes(divisor)
         else:
-            amount, unit = reserved.disk_bytes or machine.disk_bytes, parse_bytes(divisor)
+            amount = reserved.disk_bytes or machine.disk_bytes
+            unit = parse_bytes(divisor)
         if name.startswith("requests.") and (resources := (written or {}).get(container or own)) is not None:
             requested = {**resources.get("limits", {}), **resources.get("requests", {})}.get(resource, "0")
             amount = parse_cpu(requested) if resource == "cpu" else parse_bytes(requested)

@@ -36,7 +36,8 @@ def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Se
 
     Raises TypeError, ValueError, AttributeError.
     """
-    pod_wide, own = template.get("securityContext") or {}, container.get("securityContext") or {}
+    pod_wide = template.get("securityContext") or {}
+    own = container.get("securityContext") or {}
     merged = {**pod_wide, **own}
     user = "" if "runAsUser" not in merged else str(int(merged["runAsUser"]))
     if user and "runAsGroup" in merged:

@@ -236,7 +236,8 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
     _check_names(desired, desired.spec["containers"], desired.spec.get("initContainers") or [])
     variables = InstanceVariables(desired, names_of(desired), surroundings.node, surroundings.share)
     template = variables.filled_template()
-    containers, inits = template["containers"], template.get("initContainers") or []
+    containers = template["containers"]
+    inits = template.get("initContainers") or []
     shared = _shared(replace(desired, spec=template), surroundings, variables)
     mounted = {str(mount["name"]) for container in (*containers, *inits) for mount in container.get("volumeMounts") or ()}
     secrets = [shared.volumes[str(secret["name"])] for secret in template.get("imagePullSecrets") or ()]
@@ -278,7 +279,8 @@ def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any
 
 
 def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: InstanceVariables) -> _Shared:
-    template, requested = desired.spec, desired.resources.containers
+    template = desired.spec
+    requested = desired.resources.containers
     limits = {
         str(container["name"]): requested.get(str(container["name"]), ContainerResources()) for container in lasting(template)
     }
@@ -296,7 +298,8 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: Ins
         if volume.kind is VolumeKind.CLAIM and not volume.limit_bytes and not desired.own:
             volumes[name] = replace(volume, limit_bytes=1)  # the chain accepts the size 0, which would mean no limit
     names = variables.names
-    home, by_runtime = surroundings.network_home, surroundings.network_by_runtime
+    home = surroundings.network_home
+    by_runtime = surroundings.network_by_runtime
     network = network_of(template, home, desired.namespace, names.on_node, own=desired.own, by_runtime=by_runtime)
     network = network and replace(network, pod_names=names.by_rules, alias=desired.alias)
     if template.get("shareProcessNamespace") and (template.get("hostPID") or datasets_of(template)):
@@ -368,13 +371,17 @@ def _without_gpus(variables: Mapping[str, str]) -> dict[str, str]:
 
 
 def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
-    desired, network, hostname = shared.desired, shared.network, shared.variables.names.kernel
-    node, log_paths = shared.surroundings.node, shared.surroundings.log_paths
+    desired = shared.desired
+    network = shared.network
+    hostname = shared.variables.names.kernel
+    node = shared.surroundings.node
+    log_paths = shared.surroundings.log_paths
     name = str(container["name"])
     limits = shared.limits.get(name, shared.init_limits)
     sidecar = shared.sidecars.index(name) + 1 if name in shared.sidecars else 0
     digest = _digest(container, limits, shared)
-    variables, as_kubelet = shared.variables.of(container), expands_as_kubelet(desired.spec)
+    variables = shared.variables.of(container)
+    as_kubelet = expands_as_kubelet(desired.spec)
     spec = ContainerSpec(
         id=container_id(desired.key, name),
         image=in_scope(str(container["image"]), desired.namespace, desired.line),

@@ -27,11 +27,13 @@ class InstanceVariables:
 
     def of(self, container: Mapping[str, Any]) -> dict[str, str]:
         """Returns all variables of a container. Its template cannot replace the three of Veil's own."""
-        desired, template = self.desired, self.desired.spec
+        desired = self.desired
+        template = self.desired.spec
         own = {"VEIL_NODE": self.node, "VEIL_INSTANCE": self.names.on_node[0], "VEIL_NAMESPACE": desired.namespace}
         defaults = {"HOSTNAME": self.names.kernel}
         declared = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
-        values, has_rules = [value for _, value in declared], POD_RULES in template
+        values = [value for _, value in declared]
+        has_rules = POD_RULES in template
         known = self._resources(values, str(container["name"]))
         known |= addresses.FIELDS | own | ({} if has_rules else defaults)
         if has_rules or "hostname" in template:
@@ -62,7 +64,8 @@ class InstanceVariables:
             return container
         variables = self.of(container)
         for mount in with_expression:
-            path = mount["subPath"] = expanded(expression := mount.pop("subPathExpr"), variables, as_kubelet=True)
+            path = expanded(expression := mount.pop("subPathExpr"), variables, as_kubelet=True)
+            mount["subPath"] = path
             if not all(map(variables.get, referenced(expression))) or "\0" in path or path.startswith("/"):
                 raise ValueError("a subPathExpr is invalid")
         return container | {"volumeMounts": mounts}

@@ -19,9 +19,16 @@ FRAME_MAX_BYTES = 16 << 10
 """No frame is longer than this unless the client asks for more."""
 
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-_DATA, _HEADERS, _RST_STREAM, _SETTINGS, _PING, _GOAWAY = 0, 1, 3, 4, 6, 7
-_END_STREAM = _ACK = 1
-_END_HEADERS, _PADDED = 4, 8
+_DATA = 0
+_HEADERS = 1
+_RST_STREAM = 3
+_SETTINGS = 4
+_PING = 6
+_GOAWAY = 7
+_END_STREAM = 1
+_ACK = 1
+_END_HEADERS = 4
+_PADDED = 8
 _STREAM = 1
 
 
@@ -66,13 +73,18 @@ def _question(port: int, service: str) -> bytes:
 
 async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
     """Returns the message of the answer; empty if an error came in its place."""
-    body, left = b"", ANSWER_MAX_BYTES
+    body = b""
+    left = ANSWER_MAX_BYTES
     while left > 0:
         head = await reader.readexactly(9)
-        size, kind, flags, stream = int.from_bytes(head[:3]), head[3], head[4], int.from_bytes(head[5:]) & 0x7FFFFFFF
+        size = int.from_bytes(head[:3])
+        kind = head[3]
+        flags = head[4]
+        stream = int.from_bytes(head[5:]) & 0x7FFFFFFF
         if size > FRAME_MAX_BYTES:
             raise ValueError("the server does not speak HTTP/2")
-        payload, left = await reader.readexactly(size), left - 9 - size
+        payload = await reader.readexactly(size)
+        left = left - 9 - size
         if kind in (_SETTINGS, _PING) and not flags & _ACK:
             writer.write(_frame(kind, _ACK, 0, payload if kind == _PING else b""))
         if kind == _DATA and stream == _STREAM:

@@ -68,7 +68,8 @@ class ContainerProber:
         runs = self._runs.setdefault(key, {})
         healths: dict[str, ContainerHealth] = {}
         for wanted in planned:
-            container, run = by_id.get(wanted.spec.id), runs.get(wanted.name)
+            container = by_id.get(wanted.spec.id)
+            run = runs.get(wanted.name)
             if run is not None and (container is None or container.started_s != run.container.started_s):
                 self._end(runs.pop(wanted.name))
                 run = None
@@ -79,7 +80,8 @@ class ContainerProber:
                     self._end(run)
             elif run is None and (wanted.probes or wanted.post_start):
                 is_due = wanted.post_start is not None and self._after_start.is_due(key, wanted.name, container)
-                run = runs[wanted.name] = _Run(key, container, wanted, BEGINNING if is_due else wanted.probes.at_start())
+                run = _Run(key, container, wanted, BEGINNING if is_due else wanted.probes.at_start())
+                runs[wanted.name] = run
                 run.task = asyncio.get_running_loop().create_task(self._keep_asking(run), name=f"probes of {container.id}")
             healths[wanted.name] = run.health if run is not None else wanted.probes.at_start()
         if not runs:
@@ -133,7 +135,8 @@ class ContainerProber:
 
         An early probe counts only if it succeeds: failures are counted once a period.
         """
-        tally, is_early = ProbeTally(probe), False
+        tally = ProbeTally(probe)
+        is_early = False
         early_s = EARLY_FIRST_S if check is not Check.LIVENESS and probe.successes == 1 else math.inf
         left_s = run.container.started_s + probe.initial_delay_s - self._clock.now_s()
         await asyncio.sleep(min(max(0.0, left_s), probe.initial_delay_s))  # the clock may have been set back

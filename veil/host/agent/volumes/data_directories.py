@@ -55,7 +55,8 @@ class DataDirectories:
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)
         for home in filter(Path.is_dir, self._root.glob("[!.]*")):
-            mark, now_s = home / MARK, self._clock.now_s()
+            mark = home / MARK
+            now_s = self._clock.now_s()
             if home.name in kept.homes:
                 mark.unlink(missing_ok=True)
             elif not mark.exists() or not (since := mark.read_text()):  # empty: this node died as it wrote it

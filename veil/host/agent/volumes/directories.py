@@ -50,7 +50,8 @@ CLAIMS = "claims"
 PARTS = "parts"
 """Parts of volumes are mounted in this directory of an Instance."""
 
-FILE_MODE, KUBELET_FILE_MODE = 0o444, 0o644
+FILE_MODE = 0o444
+KUBELET_FILE_MODE = 0o644
 """The files of a config or secret have the first mode, or with ``podRules`` the second, unless their template says otherwise."""
 
 GROUP_READS = 0o440
@@ -164,7 +165,8 @@ def volumes_of(
         size = spec.get("size") if kind is VolumeKind.CLAIM else spec.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
         limit = 0 if size is None else parse_bytes(size)
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
-            source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
+            source = claims.parent / directory.path
+            limit = max(limit, directory.size_bytes)
         is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
         has_group = group is not None and kind in (VolumeKind.CONFIG, VolumeKind.SECRET)
         readable = GROUP_READS if has_group else 0
@@ -225,7 +227,8 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
     """Returns the mounts of a container's volumes, the outer before the inner. Raises KeyError, TypeError, ValueError."""
     mounts = []
     for entry in container.get("volumeMounts") or ():
-        volume, path = volumes[str(entry["name"])], str(entry["mountPath"])
+        volume = volumes[str(entry["name"])]
+        path = str(entry["mountPath"])
         if not path.startswith("/") or ".." in path.split("/"):
             raise ValueError("a mountPath is invalid")
         read_only = bool(entry.get("readOnly", False)) or volume.read_only

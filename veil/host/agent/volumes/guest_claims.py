@@ -149,7 +149,8 @@ class GuestClaims:
 
         A copy can take hours, so it must not take a thread that starts need, or keep the node from stopping.
         """
-        move = self._moves[name] = asyncio.wrap_future(in_new_thread(lambda: work(path), "move of a claim"))
+        move = asyncio.wrap_future(in_new_thread(lambda: work(path), "move of a claim"))
+        self._moves[name] = move
         move.add_done_callback(lambda _: self._moves.pop(name))
         return move
 
@@ -184,7 +185,8 @@ class GuestClaims:
             self._remove_litter()
 
     def _move_in(self, home: Path, other_side: Path) -> None:
-        copy, target = self._guests.provide(ARRIVING, other_side.name) / home.name, self._guests.folder(CLAIMS, home.name)
+        copy = self._guests.provide(ARRIVING, other_side.name) / home.name
+        target = self._guests.folder(CLAIMS, home.name)
         _copy(home, copy, spared_bytes=MARGIN_BYTES)
         make_folder(target.parent)
         if target.exists():

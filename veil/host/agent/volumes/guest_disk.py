@@ -23,7 +23,8 @@ log = logging.getLogger(__name__)
 POINT = "share"
 """The file system is mounted here in the node's directory."""
 
-INSTANCES, CLAIMS, ARRIVING = _FOLDERS = "instances", "claims", "arriving"
+_FOLDERS = "instances", "claims", "arriving"
+INSTANCES, CLAIMS, ARRIVING = _FOLDERS
 
 PERIOD_S = 2.0
 RETRY_SYNCS = 15
@@ -137,20 +138,30 @@ class GuestDisk:
                 return
             try:
                 self._follow(share)
-                self._pause, problem, obstacle = 0, "", ""
+                self._pause = 0
+                problem = ""
+                obstacle = ""
             except OSError as error:
-                self._pause, self._failed_for, reason = RETRY_SYNCS, share, error.strerror or str(error)
+                reason = error.strerror or str(error)
+                self._pause = RETRY_SYNCS
+                self._failed_for = share
                 if reason not in (self.problem, self.obstacle):
                     log.warning("the guests' file system %s: %s", self.disk.file, reason)
                 is_possible = self._settled is not None or self.disk.file.exists() or error.errno == errno.ENOSPC
-                problem, obstacle = (reason, "") if is_possible else ("", reason)
+                if is_possible:
+                    problem = reason
+                    obstacle = ""
+                else:
+                    problem = ""
+                    obstacle = reason
             self.problem = problem
             self._measure()
             if self._is_usable:
                 self.obstacle = obstacle
 
     def _follow(self, share: Figures | None) -> None:
-        disk, size_bytes = self.disk, None if share is None else size_for(share.disk_bytes)
+        disk = self.disk
+        size_bytes = None if share is None else size_for(share.disk_bytes)
         if disk.file.exists():
             if self._settled is None or not disk.is_mounted():
                 disk.mount()

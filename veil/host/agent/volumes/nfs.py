@@ -23,7 +23,8 @@ def answers(point: Path) -> bool:
 
     A child process asks, because it can be killed if it hangs.
     """
-    command, quiet = ("stat", "--file-system", str(point)), subprocess.DEVNULL
+    command = ("stat", "--file-system", str(point))
+    quiet = subprocess.DEVNULL
     child = subprocesses.start_blocking(command, stdin=quiet, stdout=quiet, stderr=quiet)
     with contextlib.suppress(subprocess.TimeoutExpired):
         return child.wait(ANSWER_S) == 0

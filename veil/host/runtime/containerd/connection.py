@@ -124,7 +124,8 @@ def unreachable(socket: Path, why: str = "") -> RuntimeUnavailable:
 
 def translate(error: grpc.aio.AioRpcError, what: str, socket: Path) -> VeilError:
     """Returns Veil's error for a gRPC one."""
-    code, details = error.code(), error.details() or ""
+    code = error.code()
+    details = error.details() or ""
     text = f"containerd {what}: {details}"
     if code in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):
         return unreachable(socket, f"{what}: {code.name}")

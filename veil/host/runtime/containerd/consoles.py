@@ -33,7 +33,8 @@ class TaskConsole:
 
     def __init__(self, directory: Path, logs: Sequence[Path], *, stdin: bool, tty: bool) -> None:
         directory.mkdir(parents=True, mode=0o700)
-        self.logs, self.has_terminal = logs, tty
+        self.logs = logs
+        self.has_terminal = tty
         self.was_attached = False
         self.input = _new_fifo(directory / "in") if stdin else None
         self._screen = _new_fifo(directory / "out") if tty else None
@@ -148,7 +149,8 @@ class AttachedSession:
         with suppress(FileNotFoundError), log.open("rb") as file:
             was_rotated = os.fstat(file.fileno()).st_size < self._offsets[log]
             file.seek(0 if was_rotated else self._offsets[log])
-            piece, self._offsets[log] = file.read(_PIECE_BYTES), file.tell()
+            piece = file.read(_PIECE_BYTES)
+            self._offsets[log] = file.tell()
             return piece
         return b""
 

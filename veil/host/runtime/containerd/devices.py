@@ -15,7 +15,8 @@ _HOOK_ENV = ("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 def with_devices(plain: Mapping[str, Any], devices: Devices) -> dict[str, Any]:
     """Returns the specification ``plain`` with ``devices``. A driver's mount replaces another at the same place."""
-    linux, places = plain["linux"], {mount.destination for mount in devices.mounts}
+    linux = plain["linux"]
+    places = {mount.destination for mount in devices.mounts}
     mounts = [*(mount for mount in plain["mounts"] if mount["destination"] not in places), *map(_mount, devices.mounts)]
     mounts.sort(key=lambda mount: len(PurePosixPath(mount["destination"]).parts))  # or a folder would hide what is below it
     rules = [*linux["resources"]["devices"], *(_rule(node) for node in devices.nodes if node.type != "p" and node.access)]

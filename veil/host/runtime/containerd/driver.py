@@ -179,7 +179,8 @@ class ContainerdRuntime:
         self._cgroup_parent = cgroup_parent
         self.weight = self._groups.weight
         """The CPU weight of all containers together; the node sets it."""
-        self._locks, self._filling = Locks(), asyncio.Lock()
+        self._locks = Locks()
+        self._filling = asyncio.Lock()
         self._ready: dict[str, tuple[Any, dict[str, int]]] = {}
         """Holds the containers whose tasks this driver has made but not started yet.
 
@@ -477,7 +478,8 @@ class ContainerdRuntime:
 
     async def _fill_volumes(self, spec: ContainerSpec, image: UnpackedImage) -> None:
         """Fills the volumes that begin with the image's files, for the first container that has them. Raises ContainerFailed."""
-        wanted, key = [mount for mount in spec.mounts if mount.image_files], f"files {spec.id}"
+        wanted = [mount for mount in spec.mounts if mount.image_files]
+        key = f"files {spec.id}"
         if not wanted:
             return
         async with self._filling:
@@ -584,7 +586,8 @@ class ContainerdRuntime:
 
         Where containerd was killed, too, it can forget the task's directory, which would be in the way for ever.
         """
-        id, logs = record.id, (Path(record.labels[STDOUT]), Path(record.labels[STDERR]))
+        id = record.id
+        logs = (Path(record.labels[STDOUT]), Path(record.labels[STDERR]))
         async with self._shared.creating(record):
             try:
                 await self._create_task_cleanly(record, mounts, logs)

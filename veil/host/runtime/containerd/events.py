@@ -53,7 +53,8 @@ async def _subscription(connection: ContainerdConnection) -> AsyncIterator[Runti
         filters=[f'namespace=={connection.namespace},topic~="^/tasks/(start|exit|oom)$"', f'topic=="{marker}"']
     )
     call = connection.open("events", "Subscribe", request, deadline_s=None)
-    marking, in_force = asyncio.create_task(_publish_markers(connection, marker)), False
+    marking = asyncio.create_task(_publish_markers(connection, marker))
+    in_force = False
     try:
         async for envelope in call:
             if envelope.topic == marker:
@@ -82,7 +83,8 @@ async def _publish_markers(connection: ContainerdConnection, topic: str) -> None
 
 def _event(envelope: Any) -> RuntimeEvent | None:
     """Translates an event. Returns None if it is not about a container, such as the end of an exec, which has its own id."""
-    kind, event = _KINDS.get(envelope.topic), unpack(envelope.event)
+    kind = _KINDS.get(envelope.topic)
+    event = unpack(envelope.event)
     if kind is None or event is None:
         return None
     if kind is not EventKind.EXITED:

@@ -135,7 +135,8 @@ def _serialized(path: Path) -> bytes:
 
 def _with_runtime_path(serialized: bytes) -> bytes:
     """Adds the one field of containerd 1.6 that the driver needs (``api/services/tasks/v1/tasks.proto``)."""
-    file, field_type = descriptor_pb2.FileDescriptorProto.FromString(serialized), descriptor_pb2.FieldDescriptorProto
+    file = descriptor_pb2.FileDescriptorProto.FromString(serialized)
+    field_type = descriptor_pb2.FieldDescriptorProto
     for declared in file.message_type:
         if declared.name == "CreateTaskRequest":
             declared.field.add(name="runtime_path", number=10, label=field_type.LABEL_OPTIONAL, type=field_type.TYPE_STRING)
@@ -154,5 +155,6 @@ def _declare(package: str, messages: dict[str, dict[str, tuple[int, str]]]) -> b
             if kind in scalars:
                 field.type = scalars[kind]
             else:
-                field.type, field.type_name = field_type.TYPE_MESSAGE, f".{package}.{kind}"
+                field.type = field_type.TYPE_MESSAGE
+                field.type_name = f".{package}.{kind}"
     return file.SerializeToString()

@@ -133,7 +133,8 @@ class SharedNamespaces:
 
 def _mount_shared(directory: Path, spec: Mapping[str, Any]) -> None:
     """Mounts what is missing, also after the machine's restart. Blocks. Raises OSError."""
-    memory, ipc = directory / "shm", directory / "ipc"
+    memory = directory / "shm"
+    ipc = directory / "ipc"
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     if not memory.is_mount():
         memory.mkdir(exist_ok=True)

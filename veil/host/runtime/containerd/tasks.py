@@ -175,8 +175,10 @@ def _stats(metrics: Any) -> Stats:
     """Reads metrics of cgroup v1 or v2. Memory is the working set, without the page cache that can be dropped at once."""
     if metrics.DESCRIPTOR.full_name.endswith("v1.Metrics"):
         cpu_seconds = metrics.cpu.usage.total / 1e9
-        used, idle = metrics.memory.usage.usage, metrics.memory.total_inactive_file
+        used = metrics.memory.usage.usage
+        idle = metrics.memory.total_inactive_file
     else:
         cpu_seconds = metrics.cpu.usage_usec / 1e6
-        used, idle = metrics.memory.usage, metrics.memory.inactive_file
+        used = metrics.memory.usage
+        idle = metrics.memory.inactive_file
     return Stats(cpu_seconds=cpu_seconds, memory_bytes=max(0, used - idle), pids=metrics.pids.current)

@@ -87,7 +87,12 @@ def resolve_user(user: str, roots: Sequence[Path]) -> User:
     entry = _find(passwd, name) or next((line for line in passwd if name.isdecimal() and int(line[2]) == int(name)), None)
     if entry is None and not name.isdecimal():
         raise ContainerFailed(f"the image's user {name!r} is not in its passwd file", hint="use a numeric USER in the image")
-    uid, gid = (int(name), 0) if entry is None else (int(entry[2]), int(entry[3]))
+    if entry is None:
+        uid = int(name)
+        gid = 0
+    else:
+        uid = int(entry[2])
+        gid = int(entry[3])
     groups = _read(roots, "group") if needs_files(user) else []
     if group:
         gid = int(group) if group.isdecimal() else _group_id(groups, group)

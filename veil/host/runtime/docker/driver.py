@@ -226,7 +226,8 @@ class DockerRuntime:
         return f"{self._namespace}-{check_id(id)}"
 
     def _follow(self, inspected: dict[str, Any]) -> None:
-        labels, id = inspected["Config"]["Labels"], view(inspected).id
+        labels = inspected["Config"]["Labels"]
+        id = view(inspected).id
         self._output.follow(id, self._name(id), Path(labels[STDOUT]), Path(labels[STDERR]))
 
     async def _inspect(self, id: str) -> dict[str, Any]:

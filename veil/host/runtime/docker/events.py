@@ -44,7 +44,8 @@ async def events(connection: DockerConnection, namespace: str) -> AsyncIterator[
 
 def _event(docker_event: dict[str, Any]) -> RuntimeEvent | None:
     """Translates an event. Returns None unless one of Veil's containers has started, ended or run out of memory."""
-    kind, attributes = _KINDS.get(docker_event.get("Action", "")), (docker_event.get("Actor") or {}).get("Attributes") or {}
+    kind = _KINDS.get(docker_event.get("Action", ""))
+    attributes = (docker_event.get("Actor") or {}).get("Attributes") or {}
     if kind is None or not attributes.get(ID):
         return None
     code = next((int(attributes[name]) for name in _CODES if attributes.get(name)), None)

@@ -76,7 +76,10 @@ class DockerImages:
         reference = parse_reference(name)
         if reference.scope:
             raise not_from_home(reference)
-        full_name, local_digest, may_use_local, own_login = str(reference), "", False, usable(login)
+        full_name = str(reference)
+        local_digest = ""
+        may_use_local = False
+        own_login = usable(login)
         guarded = full_name in await asyncio.to_thread(self._read_guarded)
         with contextlib.suppress(ImageUnavailable):
             local_digest, pulled = await self._find(reference)
@@ -105,7 +108,8 @@ class DockerImages:
 
         It is guarded if it is new and came with a caller's login.
         """
-        full_name, own_login = str(reference), usable(login)
+        full_name = str(reference)
+        own_login = usable(login)
         used_login = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
         try:
             await asyncio.to_thread(self._registries.check, reference, trusted=trusted)
@@ -207,7 +211,8 @@ def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None
 
 def as_docker_archive(archive: Path, name: str, manifest: Manifest, into: IO[bytes]) -> None:
     """Writes what ``manifest`` names of the layout's tar, with the ``manifest.json`` that `docker load` goes by."""
-    config, layers = _blob(manifest.config.digest), [_blob(layer.digest) for layer in manifest.layers]
+    config = _blob(manifest.config.digest)
+    layers = [_blob(layer.digest) for layer in manifest.layers]
     try:
         with tarfile.open(archive) as layout, tarfile.open(fileobj=into, mode="w") as out:
             for blob in dict.fromkeys((config, *layers)):

@@ -81,7 +81,8 @@ class OutputCopies:
             out, err = (files.enter_context(path.open("ab", buffering=0)) for path in (stdout, stderr))
             cursor = os.open(self._cursor(id), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
             files.callback(os.close, cursor)
-            last_ns = resumed_ns = int(os.pread(cursor, _STAMP_BYTES, 0) or b"0")
+            last_ns = int(os.pread(cursor, _STAMP_BYTES, 0) or b"0")
+            resumed_ns = last_ns
             query = {"follow": "1", "stdout": "1", "stderr": "1", "timestamps": "1", "since": query_time(last_ns)}
             async with self._connection.open("GET", f"/containers/{name}/logs", query=query) as response:
                 async for stream, line in frames(response.content):

@@ -128,7 +128,8 @@ def limits(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, int]:
 
 def view(inspected: Mapping[str, Any]) -> Container:
     """Returns what the daemon says of one container."""
-    status, labels = inspected["State"], inspected["Config"].get("Labels") or {}
+    status = inspected["State"]
+    labels = inspected["Config"].get("Labels") or {}
     state = _STATES.get(status["Status"], ContainerState.UNKNOWN)
     has_ended = state is ContainerState.EXITED
     return Container(

@@ -11,7 +11,8 @@ def nanoseconds(text: str) -> int:
     digits = rest[: len(rest) - len(rest.lstrip("0123456789"))]
     zone = rest[len(digits) :] if rest else ""
     if not rest and whole.endswith("Z"):
-        whole, zone = whole[:-1], "Z"
+        whole = whole[:-1]
+        zone = "Z"
     seconds = int(datetime.fromisoformat(whole + zone.replace("Z", "+00:00")).timestamp())
     return max(0, seconds * NS_PER_S + int((digits or "0").ljust(9, "0")))
 

@@ -102,5 +102,8 @@ def _layer(program: bytes, applets: Iterable[str], programs: Mapping[str, bytes]
 
 def _entry(name: str, mode: int, kind: bytes, *, size: int = 0, link: str = "") -> tarfile.TarInfo:
     entry = tarfile.TarInfo(name)
-    entry.mode, entry.type, entry.size, entry.linkname = mode, kind, size, link
+    entry.mode = mode
+    entry.type = kind
+    entry.size = size
+    entry.linkname = link
     return entry

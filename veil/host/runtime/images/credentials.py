@@ -137,7 +137,8 @@ def _is_for(place: str, image: str) -> bool:
 
     It can be ``registry``, ``registry/team`` (podman) or ``*.registry`` (Kubernetes; one label for each star).
     """
-    wanted, parts = place.split("/"), image.split("/")
+    wanted = place.split("/")
+    parts = image.split("/")
     hosts = wanted[0].split("."), parts[0].split(".")
     same_host = len(hosts[0]) == len(hosts[1]) and all(map(fnmatchcase, hosts[1], hosts[0]))
     return same_host and wanted[1:] == parts[1 : len(wanted)]

@@ -39,7 +39,8 @@ class LayoutWriter:
     def add(self, media_type: str, file: IO[bytes]) -> Described:
         """Adds all of ``file``, which can be read twice, and returns the descriptor by which others name it."""
         file.seek(0)
-        hashed, size = hashlib.sha256(), 0
+        hashed = hashlib.sha256()
+        size = 0
         while chunk := file.read(_CHUNK_BYTES):
             hashed.update(chunk)
             size += len(chunk)

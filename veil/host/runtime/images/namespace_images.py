@@ -76,7 +76,8 @@ class NamespaceImages:
 
         An image that had the name stays under its digest, which running workloads name.
         """
-        reference, manifest = parse_reference(name), await resolve(source, name)
+        reference = parse_reference(name)
+        manifest = await resolve(source, name)
         await config_of(source, manifest, name)
         parts = {
             part.digest: part for part in (replace(manifest.descriptor, data=manifest.raw), manifest.config, *manifest.layers)

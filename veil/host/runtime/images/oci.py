@@ -104,7 +104,8 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
             raise DigestMismatch(
                 f"image {name}: manifest {chosen.digest} arrived with the digest {sha256(raw)}", hint="do not use this registry"
             )
-        document, media_type = _parse(raw, name), chosen.media_type
+        document = _parse(raw, name)
+        media_type = chosen.media_type
     return replace(_manifest(document, raw, media_type, name), indexes=tuple(indexes))
 
 
@@ -113,7 +114,8 @@ async def verified(source: ImageSource, blob: Descriptor) -> AsyncGenerator[byte
     if blob.data:
         yield blob.data
         return
-    hasher, size_bytes = hashlib.sha256(), 0
+    hasher = hashlib.sha256()
+    size_bytes = 0
     async for chunk in source.blob(blob):
         if (size_bytes := size_bytes + len(chunk)) > blob.size_bytes:
             break
@@ -198,7 +200,8 @@ def architecture() -> str:
 
 def _descriptor(value: Any, name: str, max_bytes: int) -> Descriptor:
     try:
-        digest, size = value["digest"], value["size"]
+        digest = value["digest"]
+        size = value["size"]
         if _DIGEST.fullmatch(digest) and isinstance(size, int) and 0 <= size <= max_bytes:
             return Descriptor(str(value.get("mediaType") or ""), digest, size, _embedded(value.get("data"), digest, size))
         other = _OTHER_DIGEST.fullmatch(digest)

@@ -64,9 +64,15 @@ def parse_reference(text: str) -> ImageReference:
     text, scope = scoped.groups() if (scoped := _SCOPED.fullmatch(text)) else (text, "")
     rest, _, digest = text.partition("@")
     head, slash, tail = rest.partition("/")
-    registry, path = (head, tail) if slash and ("." in head or ":" in head or head == "localhost") else (DOCKER_HUB, rest)
+    if slash and ("." in head or ":" in head or head == "localhost"):
+        registry = head
+        path = tail
+    else:
+        registry = DOCKER_HUB
+        path = rest
     if registry in (DOCKER_HUB, "index.docker.io"):
-        registry, path = DOCKER_HUB, path if "/" in path else f"library/{path}"
+        registry = DOCKER_HUB
+        path = path if "/" in path else f"library/{path}"
     repository, colon, tag = path.partition(":")
     if not tag and not digest and not colon:
         tag = "latest"

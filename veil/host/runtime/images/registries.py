@@ -50,7 +50,8 @@ class Registries:
         self, reference: ImageReference, login: RegistryLogin | None, *, trusted: bool
     ) -> AsyncIterator[RegistrySource]:
         """Yields the first mirror that has an image, or else its registry. Only the registry gets ``login`` (:meth:`login`)."""
-        hosts, mirrors = self.hosts(trusted=trusted), self._mirrors_of(reference)
+        hosts = self.hosts(trusted=trusted)
+        mirrors = self._mirrors_of(reference)
         if mirrors and not trusted and not await asyncio.to_thread(self._is_open_to_all, reference):
             mirrors = []
         for mirror in mirrors:
@@ -113,7 +114,8 @@ class Registries:
 
     def check(self, reference: ImageReference, *, trusted: bool) -> None:
         """Raises Forbidden where the registry's name leads to addresses that are closed to the caller. Blocks."""
-        hosts, server = self.hosts(trusted=trusted), server_of(reference.endpoint.partition("://")[2])
+        hosts = self.hosts(trusted=trusted)
+        server = server_of(reference.endpoint.partition("://")[2])
         hosts.check_address(server)
         if ANY not in hosts.listed and proxy_for(reference.endpoint) is None:
             with contextlib.suppress(OSError):

@@ -158,7 +158,8 @@ class RegistrySource:
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
         """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""
-        done_bytes, fruitless_attempts = 0, 0
+        done_bytes = 0
+        fruitless_attempts = 0
         while True:
             before_bytes = done_bytes
             try:
@@ -236,7 +237,8 @@ class RegistrySource:
 
         It yields a response with the status 200, 206 for a range, or one in ``also_accepted``.
         """
-        url, renewed = self._endpoint + path + self._query, False
+        url = self._endpoint + path + self._query
+        renewed = False
         for _ in range(MAX_REDIRECTS + 2):
             async with self._request(method, url, headers) as response:
                 if response.status == 401 and not renewed:

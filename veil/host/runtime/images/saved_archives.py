@@ -39,7 +39,8 @@ def _is_plain(archive: Path) -> bool:
 def _rewrite_plain(archive: Path, into: Path) -> Path:
     with tarfile.open(archive, "r|*") as tar, tarfile.open(into, "w") as out:
         for member in tar:
-            member.name, member.pax_headers = member.name.removeprefix("./"), {}
+            member.name = member.name.removeprefix("./")
+            member.pax_headers = {}
             out.addfile(member, tar.extractfile(member) if member.isfile() else None)
     return into
 

@@ -91,7 +91,9 @@ def limits_below(cgroup: str) -> list[CgroupLimits]:
         below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if child.is_dir()}
         return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
 
-    running, memory, quotas = numbers("pids.current"), numbers(*_MEMORY), numbers("cpu.max", "cpu.cfs_quota_us")
+    running = numbers("pids.current")
+    memory = numbers(*_MEMORY)
+    quotas = numbers("cpu.max", "cpu.cfs_quota_us")
     return [
         CgroupLimits(
             memory_bytes=memory.get(child, 0) if child in running else 0,

@@ -93,7 +93,8 @@ class Plugins:
         """
         self.check()
         if result is None:
-            ports, result = ports or ANY_PORT, await asyncio.to_thread(self._partial_result, id)
+            ports = ports or ANY_PORT
+            result = await asyncio.to_thread(self._partial_result, id)
         async with self._turns:
             for plugin in reversed([*self._configurations]):
                 await self._run(plugin, "DEL", id, namespace, ports, result)

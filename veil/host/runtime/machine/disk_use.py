@@ -40,7 +40,10 @@ def tree_bytes(root: Path, *, inodes_count: bool = False, holes_count: bool = Fa
 
     With ``inodes_count``, :func:`with_inodes` applies. With ``holes_count``, a sparse file counts at its full length.
     """
-    total, entries, inodes, linked = 0, 0, 0, set[tuple[int, int]]()
+    total = 0
+    entries = 0
+    inodes = 0
+    linked = set[tuple[int, int]]()
     for status in _walk(root):
         entries += 1
         if status is None or entries > ENTRIES_MAX:

@@ -30,9 +30,14 @@ SPARED_BYTES = 1 << 30
 _STEP_BYTES = 256 * MIB
 """How much is allocated at once: XFS on the host wants that much free, also for blocks that the file has."""
 
-_KEEP_SIZE, _PUNCH_HOLE = 1, 2
-_FIEMAP, _FIEMAP_SYNC, _EXTENT_LAST, _EXTENT_UNWRITTEN = 0xC020660B, 1, 1, 0x800
-_MAP, _EXTENT = struct.Struct("=QQIII4x"), struct.Struct("=QQQ16xI12x")
+_KEEP_SIZE = 1
+_PUNCH_HOLE = 2
+_FIEMAP = 0xC020660B
+_FIEMAP_SYNC = 1
+_EXTENT_LAST = 1
+_EXTENT_UNWRITTEN = 0x800
+_MAP = struct.Struct("=QQIII4x")
+_EXTENT = struct.Struct("=QQQ16xI12x")
 
 
 class FixedDisk:

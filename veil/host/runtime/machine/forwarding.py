@@ -103,7 +103,8 @@ async def _ask(*command: str) -> str | None:
 
     Its errors are dropped: they only say that a rule is missing, or that there are no rules.
     """
-    pipe, quiet = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
+    pipe = asyncio.subprocess.PIPE
+    quiet = asyncio.subprocess.DEVNULL
     try:
         process = await subprocesses.start(*command, stdout=pipe, stderr=quiet)
     except FileNotFoundError:

@@ -66,9 +66,15 @@ class Leases:
         return addresses
 
     def _after(self, last: bytes, *, own: bool) -> Iterator[IPv4Address]:
-        first, end = int(self._subnet.network_address) + 2, int(self._subnet.broadcast_address)
+        first = int(self._subnet.network_address) + 2
+        end = int(self._subnet.broadcast_address)
         middle = (first + end + 1) // 2
-        half, other = (range(middle, end), range(first, middle)) if own else (range(first, middle), range(middle, end))
+        if own:
+            half = range(middle, end)
+            other = range(first, middle)
+        else:
+            half = range(first, middle)
+            other = range(middle, end)
         try:
             passed = half.index(int(IPv4Address(last.decode().strip()))) + 1
         except ValueError:

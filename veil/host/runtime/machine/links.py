@@ -29,13 +29,35 @@ log = logging.getLogger(__name__)
 AT_ONCE = 4
 """So many links are made at a time, and so many removed: the kernel changes links one by one, but waits for several together."""
 
-_NEW_LINK, _DELETE_LINK, _GET_LINK, _NEW_ADDRESS, _DELETE_ADDRESS, _NEW_ROUTE = 16, 17, 18, 20, 21, 24
-_IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_LINKINFO, _IFLA_NET_NS_FD, _IFLA_NUM_TX_QUEUES, _IFLA_NUM_RX_QUEUES = 1, 3, 18, 28, 31, 32
-_IFLA_INFO_KIND, _IFLA_INFO_DATA, _VETH_INFO_PEER = 1, 2, 1
-_IFA_LOCAL, _IFA_BROADCAST, _IFA_FLAGS, _IFA_F_NOPREFIXROUTE = 2, 4, 8, 0x200
-_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PREFSRC = 1, 4, 5, 7
-_SCOPE_UNIVERSE, _SCOPE_LINK, _SCOPE_HOST = 0, 253, 254
-_TABLE_MAIN, _PROTOCOL_BOOT, _UNICAST = 254, 3, 1
+_NEW_LINK = 16
+_DELETE_LINK = 17
+_GET_LINK = 18
+_NEW_ADDRESS = 20
+_DELETE_ADDRESS = 21
+_NEW_ROUTE = 24
+_IFLA_ADDRESS = 1
+_IFLA_IFNAME = 3
+_IFLA_LINKINFO = 18
+_IFLA_NET_NS_FD = 28
+_IFLA_NUM_TX_QUEUES = 31
+_IFLA_NUM_RX_QUEUES = 32
+_IFLA_INFO_KIND = 1
+_IFLA_INFO_DATA = 2
+_VETH_INFO_PEER = 1
+_IFA_LOCAL = 2
+_IFA_BROADCAST = 4
+_IFA_FLAGS = 8
+_IFA_F_NOPREFIXROUTE = 0x200
+_RTA_DST = 1
+_RTA_OIF = 4
+_RTA_GATEWAY = 5
+_RTA_PREFSRC = 7
+_SCOPE_UNIVERSE = 0
+_SCOPE_LINK = 253
+_SCOPE_HOST = 254
+_TABLE_MAIN = 254
+_PROTOCOL_BOOT = 3
+_UNICAST = 1
 _IFF_UP = 1
 _LINK = struct.Struct("=4xiII")
 """``struct ifinfomsg``: an interface's index, its flags, and which of them change."""
@@ -56,7 +78,8 @@ class Links:
         self._leases = leases
         self._subnet = subnet
         self._gateway = gateway
-        self._making, self._removing = asyncio.Semaphore(AT_ONCE), asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
+        self._making = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
+        self._removing = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
 
     async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
         """Gives ``namespace`` an address. Call :meth:`detach` before repeating it. Raises ContainerFailed."""
@@ -123,7 +146,8 @@ class Links:
 
     def _inner_end(self, index: int, address: IPv4Address, subnet: IPv4Network) -> list[NetlinkMessage]:
         """Returns the requests that set up the container's end. It reaches everything through the gateway, the subnet too."""
-        via, source = attribute(_RTA_GATEWAY, self._gateway.packed), attribute(_RTA_PREFSRC, address.packed)
+        via = attribute(_RTA_GATEWAY, self._gateway.packed)
+        source = attribute(_RTA_PREFSRC, address.packed)
         more = attribute(_IFA_BROADCAST, subnet.broadcast_address.packed) + attribute(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
         return [
             _up(index),

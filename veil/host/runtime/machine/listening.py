@@ -5,7 +5,8 @@ import struct
 
 from veil.host.runtime.machine.netlink import DUMP, NetlinkMessage, ask, open_socket
 
-_NETLINK_SOCK_DIAG, _BY_FAMILY = 4, 20
+_NETLINK_SOCK_DIAG = 4
+_BY_FAMILY = 20
 _STATES = {socket.IPPROTO_TCP: 1 << 10, socket.IPPROTO_UDP: 1 << 7}
 """TCP_LISTEN, and TCP_CLOSE for a UDP socket without a peer."""
 _MAPPED = bytes(10) + b"\xff\xff"

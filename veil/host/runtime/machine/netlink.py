@@ -21,7 +21,8 @@ BUFFER_BYTES = 1 << 16
 
 _REQUEST = 0x1
 _DUMP_INTERRUPTED = 0x10
-_ERROR, _DONE = 2, 3
+_ERROR = 2
+_DONE = 3
 _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
 
@@ -47,7 +48,8 @@ def ask(kernel: socket.socket, *requests: NetlinkMessage) -> list[NetlinkMessage
     """
     kernel.send(b"".join(map(_packed, requests)))
     waiting = sum(bool(request.flags & ACK or request.flags & DUMP == DUMP) for request in requests)
-    answers, is_whole = [], True
+    answers = []
+    is_whole = True
     while waiting:
         for message in messages(kernel.recv(BUFFER_BYTES)):
             is_whole = is_whole and not message.flags & _DUMP_INTERRUPTED
@@ -82,7 +84,8 @@ def attribute(kind: int, value: bytes | str | int) -> bytes:
 
 def attributes(packed: bytes) -> dict[int, bytes]:
     """Returns the values of attributes, by their kinds."""
-    values, offset = {}, 0
+    values = {}
+    offset = 0
     while offset + _ATTRIBUTE.size <= len(packed):
         length, kind = _ATTRIBUTE.unpack_from(packed, offset)
         values[kind] = packed[offset + _ATTRIBUTE.size : offset + length]

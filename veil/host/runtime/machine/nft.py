@@ -40,7 +40,8 @@ _NETLINK_NETFILTER = 12
 _GROUP_NFTABLES = 7
 _SUBSYSTEM = 10
 _NEW_TABLE, _GET_TABLE, _DELETE_TABLE = (_SUBSYSTEM << 8 | kind for kind in range(3))
-_BATCH_BEGIN, _BATCH_END = 16, 17
+_BATCH_BEGIN = 16
+_BATCH_END = 17
 _TABLE_NAME = 1
 _INET = struct.pack("!B3x", 1)
 """``struct nfgenmsg``, with which each message begins, for the family ``inet``."""
@@ -52,7 +53,8 @@ class FirewallTable:
 
     def __init__(self, prefix: str) -> None:
         self._prefix = f"{prefix}_"
-        self._name = self._wanted = ""
+        self._name = ""
+        self._wanted = ""
 
     def is_needed(self, name: str) -> bool:
         """True for the table that is in force, and for the one that is to replace it."""
@@ -63,7 +65,8 @@ class FirewallTable:
 
         Raises NotFound without nft, ContainerFailed with what it complains of.
         """
-        name = self._wanted = self._prefix + hashlib.sha256(rules.encode()).hexdigest()[:16]
+        name = self._prefix + hashlib.sha256(rules.encode()).hexdigest()[:16]
+        self._wanted = name
         with _netfilter() as kernel:
             present = self._own_tables(kernel)
             if name not in present:

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from veil.base.processes import libc
 
-_AT_FDCWD, _RENAME_EXCHANGE = -100, 2
+_AT_FDCWD = -100
+_RENAME_EXCHANGE = 2
 
 
 def sync_disk(directory: Path) -> None:

@@ -22,7 +22,8 @@ from veil.host.services.state import Meeting
 
 log = logging.getLogger(__name__)
 
-READY_LEAST, READY_MOST = 2, 32
+READY_LEAST = 2
+READY_MOST = 32
 USE_WINDOW_S = 10.0
 """How long a connection that was used raises the number of connections that are kept ready by one."""
 RETRY_PAUSE_S = (1.0, 30.0)
@@ -55,8 +56,10 @@ class WaitingConnections:
 
         A failure begins a pause in which none is made. Further failures do not lengthen it, and a connection that works ends it.
         """
-        used, again_s = deque[float](), RETRY_PAUSE_S[0]
-        ready, pause = set[asyncio.Task[bool]](), set[asyncio.Task[bool]]()
+        used = deque[float]()
+        again_s = RETRY_PAUSE_S[0]
+        ready = set[asyncio.Task[bool]]()
+        pause = set[asyncio.Task[bool]]()
         try:
             while True:
                 while used and time.monotonic() - used[0] > USE_WINDOW_S:
@@ -64,7 +67,8 @@ class WaitingConnections:
                 while not pause and len(ready) < min(READY_MOST, READY_LEAST + len(used)):
                     ready.add(asyncio.create_task(self._wait(meeting)))
                 done, _ = await asyncio.wait(ready | pause, return_when=asyncio.FIRST_COMPLETED)
-                ended, ready = ready & done, ready - done
+                ended = ready & done
+                ready = ready - done
                 if worked := [task for task in ended if task.exception() is None]:
                     used.extend(time.monotonic() for task in worked if task.result())
                     again_s = RETRY_PAUSE_S[0]

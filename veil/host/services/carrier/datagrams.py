@@ -169,7 +169,8 @@ class _Lane:
     """Carries the flows of one workload to one port of a replica."""
 
     def __init__(self, target: Target, source: ConnectionSource) -> None:
-        self.target, self.source = target, source
+        self.target = target
+        self.source = source
         self.flows: dict[int, _Flow] = {}
         self.send: DatagramHandler = lambda flow, data: None
         self.end: Callable[[], None] = lambda: None
@@ -229,7 +230,8 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def sweep(self) -> None:
         """Ends the flows that are silent or whose replica is no target any more. The next datagram then finds another lane."""
-        now_s, lookups = asyncio.get_running_loop().time(), self._lookups()
+        now_s = asyncio.get_running_loop().time()
+        lookups = self._lookups()
         targets: dict[tuple[str, tuple[str, int]], Sequence[Target]] = {}
         for flow in [*self._flows.values()]:
             flow_key = flow.client[0], flow.to
@@ -327,7 +329,8 @@ class Datagrams(asyncio.DatagramProtocol):
             if not host():
                 raise ConnectionError("the replica has left this node")
             sockets = Sockets(host, target.port, on_datagram)
-            lane.send, lane.end = sockets.send, sockets.close
+            lane.send = sockets.send
+            lane.end = sockets.close
             return lane
         stream = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
         lane.send = lambda flow, data: write(stream, flow, data)

@@ -67,7 +67,8 @@ class GatewayView:
             on_missing=self._note,
             is_vouched=lambda: self._silent_s() < VOUCHED_S,
         )
-        self._state, self._is_alone = CarrierState(), False
+        self._state = CarrierState()
+        self._is_alone = False
         self._lookups = GatewayLookups(self._state, self._facts)
         self._asked: dict[str, tuple[str, ...]] = {}
         self._reported: tuple[GatewayReport | None, float] = (None, 0.0)
@@ -93,7 +94,8 @@ class GatewayView:
             if instance in here
             and (missing := tuple(name for name in names if name in lookups.state.addresses and name not in lookups.routes))
         }
-        report, (last, written_s) = GatewayReport(asked={**self._asked}), self._reported
+        report = GatewayReport(asked={**self._asked})
+        (last, written_s) = self._reported
         if report != last or abs(self._now_s() - written_s) >= TOUCH_S:
             with replacing(self._directory / REPORT, mode=ORDINARY_MODE) as file:
                 file.write(msgspec.json.encode(report))
@@ -123,7 +125,8 @@ async def serve(directory: Path) -> None:
     for port in (CLOSED_PORT, OPEN_PORT):  # in this order, or a pod could take the closed one for forbidden
         await asyncio.start_server(lambda reader, writer: writer.close(), ANY_ADDRESS, port)
     log.info("serving instances")
-    swept_s, problem = 0.0, ""
+    swept_s = 0.0
+    problem = ""
     while True:
         try:
             await ports.sync()

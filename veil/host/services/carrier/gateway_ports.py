@@ -55,7 +55,8 @@ class GatewayPorts:
         for at in [at for at in self._streams if ("TCP", at) not in lookups.ports]:
             self._streams.pop(at).close()
         for namespace, at in resolvers - self._resolvers.keys():
-            stack, resolver = contextlib.AsyncExitStack(), NameResolver(partial(self._names, namespace))
+            stack = contextlib.AsyncExitStack()
+            resolver = NameResolver(partial(self._names, namespace))
             await stack.enter_async_context(resolver.listening(ANY_ADDRESS, at))
             self._resolvers[namespace, at] = stack
         for protocol, at in lookups.ports:
@@ -63,10 +64,8 @@ class GatewayPorts:
                 listener = bound(ANY_ADDRESS, at, socket.SOCK_STREAM)
                 self._streams[at] = await asyncio.start_server(partial(self._serve, at), sock=listener, limit=LIMIT_BYTES)
             elif protocol == "UDP" and at not in self._datagrams:
-                make, listener = (
-                    partial(self._make_datagrams, _PortFlows(self._lookups, at)),
-                    bound(ANY_ADDRESS, at, socket.SOCK_DGRAM),
-                )
+                make = partial(self._make_datagrams, _PortFlows(self._lookups, at))
+                listener = bound(ANY_ADDRESS, at, socket.SOCK_DGRAM)
                 _, self._datagrams[at] = await asyncio.get_running_loop().create_datagram_endpoint(make, sock=listener)
         self._synced = lookups
 

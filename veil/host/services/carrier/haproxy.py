@@ -18,10 +18,15 @@ from msgspec import structs
 
 from veil.host.services.state import CarrierState, Site, SiteRoute
 
-CONFIGURATION, CERTIFICATES = "haproxy.cfg", "certificates.list"
-HOSTS, CHALLENGES, REDIRECTS = "hosts.map", "challenges.map", "redirects.map"
-EXACT, PREFIX = "exact.map", "prefix.map"
-SUFFIXES, WIDER = "suffixes.map", "wider.map"
+CONFIGURATION = "haproxy.cfg"
+CERTIFICATES = "certificates.list"
+HOSTS = "hosts.map"
+CHALLENGES = "challenges.map"
+REDIRECTS = "redirects.map"
+EXACT = "exact.map"
+PREFIX = "prefix.map"
+SUFFIXES = "suffixes.map"
+WIDER = "wider.map"
 SOCKETS = "sockets"
 """The directory to which haproxy's worker is confined."""
 
@@ -107,7 +112,8 @@ def _is_sound(site: Site) -> bool:
 
 
 def _path_tables(numbers: dict[Site, str]) -> dict[str, str]:
-    exact, prefixes = [], []
+    exact = []
+    prefixes = []
     for site, number in numbers.items():
         for shares in _by_path(site):
             route = shares[0]

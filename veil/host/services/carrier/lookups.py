@@ -215,7 +215,8 @@ class Lookups:
             return None
         space = self.space(namespace_id(asker.namespace))
         peer = space.blocks.get(str(block_around(address))) if space is not None else None
-        source, policies = ConnectionSource(asker.workload), self._policies_in(asker.namespace)
+        source = ConnectionSource(asker.workload)
+        policies = self._policies_in(asker.namespace)
         return AddressGoal(asker.namespace, address, PeerId(peer) if peer else None, source, policies)
 
     @functools.cached_property
@@ -258,7 +259,8 @@ class Lookups:
 
     def addressed(self, asked: AddressOpen, peer: PeerId) -> str:
         """Returns the address that ``peer`` asks for, if a Pod of that namespace has it and both ends' policies allow it."""
-        instance, source = self.asker(str(IPv4Address(asked.address))), ConnectionSource(asked.workload)
+        instance = self.asker(str(IPv4Address(asked.address)))
+        source = ConnectionSource(asked.workload)
         if instance is None or namespace_id(instance.namespace) != asked.namespace:
             return ""
         may_leave = passes(

@@ -86,7 +86,8 @@ class Names:
         asker = self._by_address.get(address)
         if asker is None or len(question.question) != 1:
             return reply_with(question, dns.rcode.REFUSED)
-        name, kind = question.question[0].name, question.question[0].rdtype
+        name = question.question[0].name
+        kind = question.question[0].rdtype
         if kind == dns.rdatatype.PTR and (full_name := self._pods.name_of(_reversed(name), asker)):
             reply = reply_with(question, dns.rcode.NOERROR)
             reply.flags |= dns.flags.AA
@@ -245,7 +246,8 @@ def _is_hidden(address: str) -> bool:
 
     At such an address an Instance reaches its namespace's published ports.
     """
-    parsed, machine = ip_address(address), this_machine()
+    parsed = ip_address(address)
+    machine = this_machine()
     return is_private(parsed) if parsed in machine.addresses else is_inside(parsed, machine)
 
 

@@ -91,7 +91,9 @@ class CurrentLookups:
 
 async def serve(path: Path, key: Path, address: str, listen: str) -> None:
     """Serves until there is no Instance and no node left, or until SIGTERM. Raises OSError when another program has a port."""
-    file, terminated, identity = StateFile(path), asyncio.Event(), Identity.load(key)
+    file = StateFile(path)
+    terminated = asyncio.Event()
+    identity = Identity.load(key)
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
     lookups = CurrentLookups(file)
     meetings = Meetings(identity, lambda: ClusterId(lookups().state.cluster))
@@ -100,7 +102,8 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
     datagrams = Datagrams(identity.peer_id, outgoing, connections, lookups, Flows((address, SERVICES_PORT)))
     uplinks = HostedUplinks(lookups)
     asyncio.get_running_loop().add_signal_handler(NEW_UPLINK, uplinks.sync)
-    incoming, context = Incoming(identity, lookups, uplinks.attach), server_context(identity)
+    incoming = Incoming(identity, lookups, uplinks.attach)
+    context = server_context(identity)
     callbacks = WaitingConnections(context, incoming.serve)
     async with NameResolver(lambda: lookups().names).listening(address, NAMES_PORT):
         inside = await asyncio.start_server(
@@ -114,7 +117,8 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
         for listener in (*inside.sockets, outside.listener):
             take_over(listener)
         _replace(path.parent)
-        host_ports, sites = HostPorts(outgoing, lookups, path.with_name(HOST_PORTS)), Sites(outgoing, lookups, path.parent)
+        host_ports = HostPorts(outgoing, lookups, path.with_name(HOST_PORTS))
+        sites = Sites(outgoing, lookups, path.parent)
         while not terminated.is_set() and _is_needed(file):
             lookups.sync()
             uplinks.sync()

@@ -165,7 +165,8 @@ class NameResolver:
 
         Programs look for each other as soon as they start, and many give up when a name does not exist.
         """
-        names, until_s = self._names(), time.monotonic() + FIRST_S
+        names = self._names()
+        until_s = time.monotonic() + FIRST_S
         while names.may_come(question, address) and time.monotonic() < until_s:
             await asyncio.sleep(_POLL_S)
             names = self._names()

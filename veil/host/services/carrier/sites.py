@@ -62,11 +62,13 @@ class Sites:
             trim(self._beside / SITES_LOG)  # here, because haproxy keeps running without the node
         except OSError as error:
             log.info("%s cannot be trimmed: %s", SITES_LOG, error.strerror)
-        state, status = self._lookups().state, proxy.read_status(self._beside)
+        state = self._lookups().state
+        status = proxy.read_status(self._beside)
         if not state.sites:
             self.close()
             await asyncio.to_thread(proxy.stop, self._beside)
-            self._given, new_status = {}, ProxyStatus()
+            new_status = ProxyStatus()
+            self._given = {}
         else:
             try:
                 new_status = await self._serve(state, status)
@@ -139,8 +141,10 @@ class Sites:
         if process is not None:
             await proxy.renew(process)
         else:
-            command, output = [program, "-W", "-f", str(self._directory / CONFIGURATION)], self._beside / SITES_LOG
-            record, home = self._beside / proxy.RECORD, self._directory
+            command = [program, "-W", "-f", str(self._directory / CONFIGURATION)]
+            output = self._beside / SITES_LOG
+            record = self._beside / proxy.RECORD
+            home = self._directory
             await spawn(command, record=record, env=environment(), cwd=home, stdout=output, stderr=output)
         for old in self._directory.glob("*.pem"):
             if old.name not in wanted:

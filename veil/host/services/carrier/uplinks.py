@@ -28,7 +28,8 @@ from veil.model.wire.objects import namespace_id
 
 log = logging.getLogger(__name__)
 
-PORTS_S, PORTS_SOON_S = 0.2, 0.02
+PORTS_S = 0.2
+PORTS_SOON_S = 0.02
 """How often an Instance's ports are listed: normally, and while it sends, because a program may be announcing a new port."""
 
 LISTING_SHARE = 0.02
@@ -43,8 +44,10 @@ class _HostEnd:
 
     def __init__(self, served: ServedInstance, budget: FlowBudget) -> None:
         assert served.uplink is not None
-        self.namespace_id, self.home = namespace_id(served.namespace), PeerId(b"")
-        self._uplink, self._path = served.uplink, Path(served.network)
+        self.namespace_id = namespace_id(served.namespace)
+        self.home = PeerId(b"")
+        self._uplink = served.uplink
+        self._path = Path(served.network)
         self.inode = self._path.stat().st_ino
         self.flows = Multiplexer(self._dial, self._on_notice, is_host=True, budget=budget, before_sending=self._list_soon)
         self._ports: OpenPorts | None = None
@@ -67,7 +70,8 @@ class _HostEnd:
     async def serve(self, shared: Stream, home: PeerId) -> None:
         """Uses the stream until it ends or another replaces it. Raises OSError."""
         self.flows.attach(shared.writer)
-        self.home, self._ports = home, None
+        self.home = home
+        self._ports = None
         try:
             self._list()
             while (data := await shared.reader.read(CHUNK_BYTES)) and self.flows.writer is shared.writer:

@@ -58,7 +58,8 @@ def convert(
     if document.get("include"):
         raise ManifestInvalid([located.error(("include",), "is not read: convert the file that `docker compose config` prints")])
     inactive = _inactive_services(services, variables.get("COMPOSE_PROFILES", ""))
-    services = document["services"] = {name: service for name, service in services.items() if name not in inactive}
+    services = {name: service for name, service in services.items() if name not in inactive}
+    document["services"] = services
     if not services:
         raise ManifestInvalid([located.error(("services",), "all have profiles: set COMPOSE_PROFILES to those that are to run")])
     project = Project(document, look, variables, _awaited_services(services), folder)
@@ -174,10 +175,12 @@ def _apply(draft: ServiceDraft, key: str, value: Any) -> None:
 
 
 def _manifests_of(draft: ServiceDraft) -> list[Converted]:
-    name, labels = draft.name, {"app": draft.name}
+    name = draft.name
+    labels = {"app": draft.name}
     files = []
     if draft.files:
-        texts, binary = {}, {}
+        texts = {}
+        binary = {}
         for key, content in draft.files.items():
             try:
                 texts[key] = content.decode()
@@ -188,12 +191,15 @@ def _manifests_of(draft: ServiceDraft) -> list[Converted]:
     if draft.open_ports:
         files.append(Converted(published(name, draft.open_ports), ()))
     template = {"metadata": {"labels": labels}, "spec": {"containers": [draft.container], **draft.pod}}
-    kind, spec = "Deployment", {"selector": {"matchLabels": labels}, **draft.spec}
+    kind = "Deployment"
+    spec = {"selector": {"matchLabels": labels}, **draft.spec}
     if name in {dns_name(awaited) for awaited in draft.project.awaited}:
-        kind, spec = "Job", {}
+        kind = "Job"
+        spec = {}
         template["spec"]["restartPolicy"] = "OnFailure"
     elif draft.has_name_that_stays:
-        kind, spec = "StatefulSet", {"serviceName": name, **spec}
+        kind = "StatefulSet"
+        spec = {"serviceName": name, **spec}
     elif _has_exclusive_resources(draft):
         spec["strategy"] = {"type": "Recreate"}
     if depends_on_rules(template["spec"]):  # every cluster has these rules
@@ -210,5 +216,6 @@ def _manifests_of(draft: ServiceDraft) -> list[Converted]:
 
 def _has_exclusive_resources(draft: ServiceDraft) -> bool:
     """True if the service has a host port, or a claim whose files two versions of a program could corrupt together."""
-    ports, volumes = draft.container.get("ports", ()), draft.pod.get("volumes", ())
+    ports = draft.container.get("ports", ())
+    volumes = draft.pod.get("volumes", ())
     return any("hostPort" in port for port in ports) or any("persistentVolumeClaim" in volume for volume in volumes)

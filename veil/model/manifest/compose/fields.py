@@ -79,7 +79,8 @@ def _mount_top_level(kind: str, folder: str) -> Callable[[ServiceDraft, Any], No
         for entry in value:
             source = text(entry["source"] if isinstance(entry, dict) else entry)
             target = text(entry.get("target")) if isinstance(entry, dict) else ""
-            name, definition = dns_name(source), (draft.project.document.get(plural) or {}).get(source) or {}
+            name = dns_name(source)
+            definition = (draft.project.document.get(plural) or {}).get(source) or {}
             content = _content(draft, definition)
             if content is None:
                 draft.remarks.append(f"{plural}: make the {kind} {name} with the key {source} first")

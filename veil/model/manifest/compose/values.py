@@ -85,14 +85,20 @@ class Port(NamedTuple):
 def ports_of(value: Any) -> list[Port]:
     """Returns the ports of one entry. Where any port of a range will do, it takes the first. Raises ValueError."""
     if isinstance(value, dict):
-        protocol, address = text(value.get("protocol", "tcp")), text(value.get("host_ip"))
-        outside, inside = text(value.get("published")), text(value["target"])
+        protocol = text(value.get("protocol", "tcp"))
+        address = text(value.get("host_ip"))
+        outside = text(value.get("published"))
+        inside = text(value["target"])
     else:
         match = _PORT.match(text(value))
         if match is None:
             raise ValueError(f"{value!r} is not a port: for example 8080:80")
-        protocol, address, outside, inside = match["protocol"] or "tcp", match["ip"] or "", match["host"] or "", match["inside"]
-    inside_ports, outside_ports = _range(inside), _range(outside) if outside else []
+        protocol = match["protocol"] or "tcp"
+        address = match["ip"] or ""
+        outside = match["host"] or ""
+        inside = match["inside"]
+    inside_ports = _range(inside)
+    outside_ports = _range(outside) if outside else []
     if outside_ports and len(inside_ports) > 1 and len(outside_ports) != len(inside_ports):
         raise ValueError(f"{value!r}: the outside and inside ranges must have the same length")
     return [

@@ -36,7 +36,9 @@ def filled(text: str, variables: Mapping[str, str], unset: set[str]) -> str:
     def value(match: re.Match[str]) -> str:
         if match["escaped"]:
             return "$"
-        name, operator, operand = match["plain"] or match["name"], match["how"] or "", match["other"] or ""
+        name = match["plain"] or match["name"]
+        operator = match["how"] or ""
+        operand = match["other"] or ""
         current = variables.get(name)
         is_set = bool(current) if operator.startswith(":") else current is not None
         if operator.endswith("+"):

@@ -47,13 +47,20 @@ class _Mount(NamedTuple):
 
 def _mount_of(entry: Any) -> _Mount:
     if isinstance(entry, dict):
-        kind, source, target = text(entry.get("type", "volume")), text(entry.get("source")), text(entry["target"])
+        kind = text(entry.get("type", "volume"))
+        source = text(entry.get("source"))
+        target = text(entry["target"])
         return _Mount(kind, source, target, is_true(entry.get("read_only")), text((entry.get("volume") or {}).get("subpath")))
     source, _, rest = text(entry).partition(":")
     target, _, options = rest.partition(":")
     if rest and not source:
         raise ValueError(f"{text(entry)} names no volume: is a variable of it not set?")
-    source, target = (source, target) if rest else ("", source)
+    if rest:
+        source = source
+        target = target
+    else:
+        target = source
+        source = ""
     kind = "bind" if source.startswith((".", "/", "~")) else "volume"
     return _Mount(kind, source, target, "ro" in options.split(","), "")
 
@@ -91,7 +98,8 @@ def _volume(draft: ServiceDraft, mount: _Mount) -> None:
     """Mounts a named volume, or one that Docker keeps for this service alone."""
     definition = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
     options = definition.get("driver_opts") or {}
-    device, kind = text(options.get("device")), text(options.get("type"))
+    device = text(options.get("device"))
+    kind = text(options.get("type"))
     if isinstance(definition.get("external"), dict) or is_true(definition.get("external")):
         _existing(draft, mount, definition)
     elif kind == "tmpfs":
@@ -138,7 +146,8 @@ def _claim_name(draft: ServiceDraft, name: str, source: str) -> str:
 def _claim(
     draft: ServiceDraft, source: str, target: str, *, read_only: bool = False, part: str = "", storage_class: str = ""
 ) -> None:
-    name, shared = _claim_name(draft, dns_name(source), source), draft.project.shared
+    name = _claim_name(draft, dns_name(source), source)
+    shared = draft.project.shared
     if f"{CLAIM}/{name}" not in shared:
         spec = asked_of(VOLUME_SIZE) | ({"storageClassName": storage_class} if storage_class else {})
         shared[f"{CLAIM}/{name}"] = {"apiVersion": "v1", "kind": CLAIM, "metadata": {"name": name}, "spec": spec}

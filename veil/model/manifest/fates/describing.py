@@ -20,7 +20,8 @@ def unhonoured_below(kind: str, path: Sequence[str], known: Obj) -> dict[str, st
         message = field.type if (field := fields_of(message).get(step)) else ""
     sentences = {}
     for name in fields_of(message):
-        fate, description = FATES.get(f"{short(message)}.{name}"), known.get(name, {}).get("description", "")
+        fate = FATES.get(f"{short(message)}.{name}")
+        description = known.get(name, {}).get("description", "")
         if not fate or description.startswith("Has no effect") or (fate.treatment is Treatment.PARTLY and name in known):
             continue
         sentences[name] = f"{_verdict(fate)}{' without once' if description.startswith('With once') else ''}: {fate.why}."

@@ -41,13 +41,15 @@ class Unhonoured(NamedTuple):
 
 def unhonoured(value: Any, message: str, path: FieldPath = ()) -> Iterator[Unhonoured]:
     """Yields the unhonoured fields of an object that Veil's schemas allow, and the misspelt fields that no schema has seen."""
-    fields, name_of_message = fields_of(message), short(message)
+    fields = fields_of(message)
+    name_of_message = short(message)
     if not isinstance(value, dict) or not fields:
         return
     if "metadata" in fields:
         yield from in_metadata(value.get("metadata"), name_of_message.removesuffix("TemplateSpec"), (*path, "metadata"))
     for name, below in value.items():
-        here, fate = (*path, name), FATES.get(f"{name_of_message}.{name}")
+        here = (*path, name)
+        fate = FATES.get(f"{name_of_message}.{name}")
         if "metadata" in fields and name in _OF_EVERY_KIND:
             continue
         if name not in fields:

@@ -57,11 +57,16 @@ def _under(domain: str, *names: str) -> tuple[str, ...]:
     return tuple(f"{domain}/{name}" for name in names)
 
 
-_ARGO, _FLUX = "argocd.argoproj.io", "kustomize.toolkit.fluxcd.io"
+_ARGO = "argocd.argoproj.io"
+_FLUX = "kustomize.toolkit.fluxcd.io"
 SYNC_WAVE = f"{_ARGO}/sync-wave"
-HELM_HOOK, ARGO_HOOK, HOOK_WEIGHT = "helm.sh/hook", f"{_ARGO}/hook", "helm.sh/hook-weight"
+HELM_HOOK = "helm.sh/hook"
+ARGO_HOOK = f"{_ARGO}/hook"
+HOOK_WEIGHT = "helm.sh/hook-weight"
 DELETE_POLICIES = ("helm.sh/hook-delete-policy", f"{_ARGO}/hook-delete-policy")
-_HELM_HOOK, _ARGO_HOOK, _OPTIONS = (HELM_HOOK,), (ARGO_HOOK,), _under(_ARGO, "sync-options")
+_HELM_HOOK = (HELM_HOOK,)
+_ARGO_HOOK = (ARGO_HOOK,)
+_OPTIONS = _under(_ARGO, "sync-options")
 _RELEASE_STEPS = ("pre-install", "pre-upgrade", "post-install", "post-upgrade")
 
 _AT_ONCE = "`veil apply` would apply this hook at once, without its event: remove the object"

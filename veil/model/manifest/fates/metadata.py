@@ -34,7 +34,8 @@ class NameFate(NamedTuple):
     fate: Fate
 
 
-_REFUSED, _IGNORED = Treatment.REFUSED, Treatment.IGNORED
+_REFUSED = Treatment.REFUSED
+_IGNORED = Treatment.IGNORED
 _NO_MESH = Fate(_IGNORED, "Veil adds no sidecar to a pod", ("false", "disabled"))
 
 NAMES = (

@@ -14,7 +14,8 @@ from veil.model.manifest.autoscalers import KIND, cpu_metric
 from veil.model.manifest.schemas import API_VERSION, Schema
 from veil.model.manifest.values.located import Path
 
-V1, V2 = "autoscaling/v1", "autoscaling/v2"
+V1 = "autoscaling/v1"
+V2 = "autoscaling/v2"
 
 REST = "veil.dev/autoscaling-v2"
 """This annotation of the form ``autoscaling/v1`` holds the metrics and the behaviour, as JSON."""
@@ -44,7 +45,8 @@ def ours_of_v1(autoscaler: Obj) -> Obj:
         rest = _parse_v2_fields(annotations[REST])
         new["metadata"] = {**new["metadata"], "annotations": {key: text for key, text in annotations.items() if key != REST}}
     spec = {**rest, **new["spec"]}
-    percent, metrics = spec.pop(_PERCENT, None), spec.get("metrics", [])
+    percent = spec.pop(_PERCENT, None)
+    metrics = spec.get("metrics", [])
     if isinstance(metrics, list) and percent != _cpu_percent(metrics):
         others = [metric for metric in metrics if _cpu_percent([metric]) is None]
         spec["metrics"] = others if percent is None else [cpu_metric(percent), *others]
@@ -72,7 +74,9 @@ def _cpu_percent(metrics: object, part: str = "target") -> object:
 
 def shown_as_v1(autoscaler: Obj) -> Obj:
     """Returns our form as ``autoscaling/v1``: the inverse of :func:`ours_of_v1`."""
-    spec, status, metadata = dict(autoscaler.get("spec") or {}), autoscaler.get("status") or {}, metadata_of(autoscaler)
+    spec = dict(autoscaler.get("spec") or {})
+    status = autoscaler.get("status") or {}
+    metadata = metadata_of(autoscaler)
     rest = {name: spec.pop(name) for name in _OF_V2 if name in spec}
     if (percent := _cpu_percent(rest.get("metrics"))) is not None:
         spec[_PERCENT] = percent

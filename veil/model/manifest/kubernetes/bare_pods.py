@@ -60,7 +60,8 @@ def workload_of(pod: Obj) -> Obj:
         return OWNER.workload_of(pod, _to_workload_spec)
     metadata = pod.get("metadata")
     template = {"metadata": _of_template(metadata, pod), "spec": pod["spec"]}
-    new, name = OWNER.workload_of({**pod, "spec": {"template": template}}, _to_workload_spec), dig(metadata, ["name"])
+    new = OWNER.workload_of({**pod, "spec": {"template": template}}, _to_workload_spec)
+    name = dig(metadata, ["name"])
     if not isinstance(name, str) or workload_name(name) == name or not isinstance(new["metadata"].get("annotations"), dict):
         return new
     kept = OWNER.ignored_fields(new)
@@ -80,7 +81,8 @@ def _of_template(metadata: object, pod: Obj) -> Obj:
     """Returns the labels and annotations that its programs ask for. All others can change while it runs."""
     if not isinstance(metadata, dict):
         return {}
-    paths, texts_by_part = set(field_paths(pod["spec"])), {}
+    paths = set(field_paths(pod["spec"]))
+    texts_by_part = {}
     affinity = pod["spec"].get("affinity")
     if pod["spec"].get(CONSTRAINTS) or (isinstance(affinity, dict) and affinity.get("podAntiAffinity")):
         paths.add("metadata.labels")  # the selectors of these rules are checked against the labels
@@ -105,7 +107,8 @@ def with_stored_metadata(new: Obj, live: Obj) -> Obj:
     """
     if new["kind"] != "Workload" or not (holds(new) and holds(live)):
         return new
-    template, stored = new["spec"]["template"], live["spec"]["template"]
+    template = new["spec"]["template"]
+    stored = live["spec"]["template"]
     if set(field_paths(template)) != set(field_paths(stored)):
         return new
     metadata = dict(template.get("metadata", {}))

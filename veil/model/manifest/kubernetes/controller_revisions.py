@@ -24,9 +24,11 @@ def controller_revision(revision: Obj, present: Obj | None, hashed: Obj) -> Obj:
 
     ``present`` is its Workload as it is now. ``hashed`` has its REVISION_HASH.
     """
-    workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
+    workload = revision["spec"]["workload"]
+    number = revision["spec"]["revision"]
     past = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
-    spec, annotations = past["spec"], past["metadata"].get("annotations") or {}
+    spec = past["spec"]
+    annotations = past["metadata"].get("annotations") or {}
     present_spec = statefulsets.statefulset_of(present)["spec"] if present and statefulsets.holds(workload) else {}
     claims = {
         name: present_spec.get(name) or spec[name] for name in (statefulsets.TEMPLATES,) if name in spec or name in present_spec
@@ -51,7 +53,8 @@ def controller_revision(revision: Obj, present: Obj | None, hashed: Obj) -> Obj:
 
 def workload_of(shown: Obj) -> Obj:
     """Returns a Workload that has only what the ControllerRevision ``shown`` restores."""
-    metadata, data = metadata_of(shown), shown["data"]
+    metadata = metadata_of(shown)
+    data = shown["data"]
     form = form_of(APPS_VERSION, metadata["ownerReferences"][0]["kind"])
     assert form is not None
     annotations = {name: note for name, note in data["metadata"]["annotations"].items() if note is not None}

@@ -93,7 +93,8 @@ def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
 
 def workload_for(cronjob: Obj, name: str, next_run: str = "") -> Obj:
     """Returns the Workload ``name`` that is one run of ``cronjob``, and leaves its places to the run ``next_run``."""
-    workload, namespace = cronjob["spec"]["workload"], cronjob["metadata"].get("namespace", "default")
+    workload = cronjob["spec"]["workload"]
+    namespace = cronjob["metadata"].get("namespace", "default")
     metadata = workload.get("metadata", {})
     labels = {**metadata.get("labels", {}), LABEL_CRONJOB: cronjob["metadata"]["name"]}
     labels |= {LABEL_NEXT_RUN: next_run} if next_run and len(labels) < LABELS_MAX else {}
@@ -107,7 +108,8 @@ def workload_for(cronjob: Obj, name: str, next_run: str = "") -> Obj:
 
 def schema() -> Schema:
     """Returns the schema of Kubernetes' form, for clients that ask which fields there are."""
-    whole, job = schemas.schema(KIND), jobs.schema()["properties"]["spec"]
+    whole = schemas.schema(KIND)
+    job = jobs.schema()["properties"]["spec"]
     spec = whole["properties"]["spec"]
     fields = {name: field for name, field in spec["properties"].items() if name != "workload"}
     metadata = spec["properties"]["workload"]["properties"]["metadata"]

@@ -62,7 +62,8 @@ def daemonset_of(workload: Obj) -> Obj:
 
 def status_of(workload: Obj) -> Obj:
     """Returns what `kubectl get daemonsets` and `kubectl rollout status` look at."""
-    status, wanted = workload["status"] or {}, int((workload.get("spec") or {}).get("replicas", 1))
+    status = workload["status"] or {}
+    wanted = int((workload.get("spec") or {}).get("replicas", 1))
     available = available_of(status)
     counts = {
         "desiredNumberScheduled": wanted,

@@ -85,7 +85,8 @@ def replica_set(revision: Obj, hashed: Obj, wanted: int, counts: Obj) -> Obj:
         "name": deployment["metadata"]["name"],
         "uid": deployment["metadata"]["uid"],
     }
-    template, selector = deployment["spec"]["template"], deployment["spec"]["selector"]
+    template = deployment["spec"]["template"]
+    selector = deployment["spec"]["selector"]
     labels = hashed | template["metadata"]["labels"]
     metadata = {
         **revision["metadata"],
@@ -111,7 +112,8 @@ def counts_of_newest(status: Obj) -> Obj:
     """
     updated = int(status.get("updatedReplicas", 0))
     older = max(0, int(status.get("replicas", 0)) - updated)
-    ready, available = int(status.get("readyReplicas", 0)), available_of(status)
+    ready = int(status.get("readyReplicas", 0))
+    available = available_of(status)
     return {
         "replicas": updated,
         "fullyLabeledReplicas": updated,
@@ -123,7 +125,8 @@ def counts_of_newest(status: Obj) -> Obj:
 def status_of(workload: Obj) -> Obj:
     """Returns what `kubectl rollout status` and others look at."""
     status = workload["status"] or {}
-    wanted, available = int((workload.get("spec") or {}).get("replicas", 1)), available_of(status)
+    wanted = int((workload.get("spec") or {}).get("replicas", 1))
+    available = available_of(status)
     counts = {"availableReplicas": available, "unavailableReplicas": max(0, wanted - available)}
     if conditions := status.get("conditions"):
         status = {**status, "conditions": [{**condition, "reason": _reason_of(condition)} for condition in conditions]}

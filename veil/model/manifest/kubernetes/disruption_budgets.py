@@ -7,7 +7,8 @@ from veil.base.types import Obj
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.values.located import Path
 
-KIND, VERSION = "PodDisruptionBudget", "policy/v1"
+KIND = "PodDisruptionBudget"
+VERSION = "policy/v1"
 
 _PERCENTAGE = re.compile(r"(100|[0-9]{1,2})%")
 _COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPods")

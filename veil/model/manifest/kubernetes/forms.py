@@ -134,7 +134,8 @@ def _flat_form(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> Kuber
 
 def _merge_string_data(secret: Obj) -> Obj:
     """Returns a Secret with its ``stringData`` encoded into ``data``, as Kubernetes stores it."""
-    texts, data = secret.get("stringData") or {}, secret.get("data") or {}
+    texts = secret.get("stringData") or {}
+    data = secret.get("data") or {}
     if not isinstance(texts, dict) or not isinstance(data, dict) or not all(isinstance(text, str) for text in texts.values()):
         return secret
     rest = {name: value for name, value in secret.items() if name != "stringData"}
@@ -149,7 +150,8 @@ def _read_service(obj: Obj) -> Obj:
     new = {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
     spec = new.get("spec")
     if isinstance(spec, dict) and is_shown_alone(spec.get("clusterIP")):
-        spec = new["spec"] = {name: value for name, value in spec.items() if name != "clusterIP"}
+        spec = {name: value for name, value in spec.items() if name != "clusterIP"}
+        new["spec"] = spec
     ports = spec.get("ports") if isinstance(spec, dict) else None
     if not isinstance(ports, list) or not all(isinstance(port, dict) for port in ports):
         return new

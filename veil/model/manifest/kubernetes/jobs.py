@@ -83,7 +83,8 @@ def _to_workload_spec(spec: Obj) -> None:
     Without completions, it gets as many replicas as its parallelism. In such a Job any success means that all its work is done,
     and the other pods end by themselves.
     """
-    parallelism = spec["parallelism"] = spec.get("parallelism", 1)
+    parallelism = spec.get("parallelism", 1)
+    spec["parallelism"] = parallelism
     spec["replicas"] = spec.pop("completions", parallelism or 1)
     if suspended := spec.pop("suspend", False):
         spec["paused"] = suspended
@@ -122,7 +123,8 @@ def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
 
 def status_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
     """Returns what `kubectl get jobs` and `kubectl wait` look at. As in Kubernetes, it has only the conditions that are true."""
-    status, record = workload["status"] or {}, ended(workload)
+    status = workload["status"] or {}
+    record = ended(workload)
     end_conditions = [
         condition
         for condition in status.get("conditions") or ()
@@ -157,7 +159,8 @@ def _as_kubernetes(condition: Obj, workload: Obj) -> list[Obj]:
     """
     if condition["type"] != "Complete":
         return [condition]
-    spec, status = workload.get("spec") or {}, workload["status"]
+    spec = workload.get("spec") or {}
+    status = workload["status"]
     if "successPolicy" not in (spec.get("template") or {}) and condition.get("reason") != _BY_POLICY:
         return [condition | {"reason": "CompletionsReached"}]
     complete = condition | {"reason": _BY_POLICY}

@@ -130,11 +130,14 @@ class PodOwner(NamedTuple):
         """
         new: Obj = {**obj, "apiVersion": API_VERSION, "kind": "Workload"}
         new.pop("status", None)
-        metadata, spec = obj.get("metadata"), obj.get("spec")
+        metadata = obj.get("metadata")
+        spec = obj.get("spec")
         annotations = (metadata.get("annotations") or {}) if isinstance(metadata, dict) else None
         if not isinstance(metadata, dict) or not isinstance(annotations, dict) or not isinstance(spec, dict):
             return new
-        annotations, spec, kept = dict(annotations), dict(spec), IgnoredFields()
+        annotations = dict(annotations)
+        spec = dict(spec)
+        kept = IgnoredFields()
         kept.own = pop_fields(spec, (*self.kept, *self.ignored))
         kept.unread = {name: rest for name in self._read if (rest := _beside(spec.get(name), _READ[name]))}
         if isinstance(spec.get("template"), dict):
@@ -151,7 +154,8 @@ class PodOwner(NamedTuple):
                 _set(spec, path, value)
         if annotations.get(TOGETHER, "false") not in ("false", False):
             annotation = annotations.pop(TOGETHER)
-            spec["together"], kept.wishes["together"] = annotation == "true" or annotation, True
+            spec["together"] = annotation == "true" or annotation
+            kept.wishes["together"] = True
         if has_template and spec["template"].get("hostNetwork") and spec["template"].pop("network", None) == "none":
             annotations["veil.dev/network"] = "none"  # it has no effect, and validation says so
         annotations |= {self.note: kept.text(self._own)}
@@ -164,10 +168,12 @@ class PodOwner(NamedTuple):
         ``change`` turns the rest of the spec into this kind's, in place. It also gets the labels of the pods, and the kept fields
         of the spec. It removes from these each field that it sets itself.
         """
-        metadata, spec = dict(workload["metadata"]), dict(workload.get("spec") or {})
+        metadata = dict(workload["metadata"])
+        spec = dict(workload.get("spec") or {})
         annotations = dict(metadata.get("annotations") or {})
         kept = IgnoredFields.read(annotations.pop(self.note, ""), self._own)
-        template, placement = dict(spec.pop("template", None) or {}), dict(spec.pop("placement", None) or {})
+        template = dict(spec.pop("template", None) or {})
+        placement = dict(spec.pop("placement", None) or {})
         parts = {"placement": placement, "template": template, "confidential": spec.pop("confidential", False)}
         for name, (path, default) in ANNOTATED.items():
             value = _pop(parts, path)
@@ -181,7 +187,8 @@ class PodOwner(NamedTuple):
         labels: Obj = {}
         if template:
             pod_metadata = kept.metadata | (template.pop("metadata", None) or {})
-            labels = pod_metadata["labels"] = pod_metadata.get("labels") or {LABEL_WORKLOAD: metadata["name"]}
+            labels = pod_metadata.get("labels") or {LABEL_WORKLOAD: metadata["name"]}
+            pod_metadata["labels"] = labels
             spec["template"] = {"metadata": pod_metadata, "spec": pod_of(template, placement, self._pods(metadata, labels), kept)}
         change(spec, labels, kept.own)
         spec |= kept.own
@@ -208,7 +215,8 @@ class PodOwner(NamedTuple):
                 f"is ignored: a {self.kind} owns the pods of its template, and it does not match their labels",
             )
         for index, init in enumerate(template.get("initContainers") or ()):
-            where, written = ("spec", "template", "spec", "initContainers", index), kept.containers.get(init["name"], {})
+            where = ("spec", "template", "spec", "initContainers", index)
+            written = kept.containers.get(init["name"], {})
             gets_total = "is ignored: it gets what all containers request together, which is"
             if larger_resources := larger(written, template):
                 yield (*where, "resources"), f"{SMALLER} {' and '.join(larger_resources)}"

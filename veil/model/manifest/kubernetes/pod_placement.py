@@ -68,7 +68,8 @@ def to_pod_fields(placement: Obj, own: OwnPods, kept: Obj, *, wishes: bool) -> O
 
     ``wishes`` is true if the pod's spread constraints and preferences are a part of ``placement``, and were not set aside.
     """
-    selector, meaning = dict(placement.get("nodeSelector") or {}), _meaning(kept, own, wishes=wishes)
+    selector = dict(placement.get("nodeSelector") or {})
+    meaning = _meaning(kept, own, wishes=wishes)
     rules = {name: placement[name] for name in ("antiAffinity", "apart", "nodeAffinity") if placement.get(name)}
     if meaning is not None and meaning.placement == rules and meaning.nodes.selector.items() <= selector.items():
         pod = {name: kept[name] for name in ("affinity", CONSTRAINTS) if name in kept}
@@ -134,7 +135,8 @@ def _meaning(pod: Obj, own: OwnPods, *, wishes: bool) -> _Meaning | None:
     others = (part for kind, part in affinity.items() if kind not in ("nodeAffinity", "podAntiAffinity"))
     if not all(isinstance(part, dict) and part.keys() <= {PREFERRED} for part in others):
         return None
-    nodes, required = choice_of(affinity.get("nodeAffinity", {})), required_of(affinity.get("podAntiAffinity", {}), own)
+    nodes = choice_of(affinity.get("nodeAffinity", {}))
+    required = required_of(affinity.get("podAntiAffinity", {}), own)
     if nodes is None or required is None:
         return None
     return _Meaning(nodes, [*required, *(wish.rule for wish in wishes_of(pod, own) if wishes and wish.rule)])

@@ -18,7 +18,8 @@ from veil.model.manifest.kubernetes.pods import NAMING, POD_RULES, PROBES
 from veil.model.manifest.kubernetes.task_pools import POOL
 from veil.model.wire import compatibility
 
-KUBERNETES, VEIL = "Kubernetes", "Veil"
+KUBERNETES = "Kubernetes"
+VEIL = "Veil"
 
 _OWNERS = (deployments.OWNER, daemonsets.OWNER, statefulsets.OWNER, jobs.OWNER, bare_pods.OWNER)
 _OLD_BACKOFF_MAX = 1000
@@ -33,7 +34,9 @@ def with_pod_rules(new: Obj, live: Obj | None, *, as_kubernetes: bool, are_known
 
     ``as_kubernetes`` is true if its author wrote one of Kubernetes' kinds, and ``are_known`` if all nodes know the rules.
     """
-    workload, template, stored = _workload(new), _template(new), _template(live)
+    workload = _workload(new)
+    template = _template(new)
+    stored = _template(live)
     if not template or POOL in template:
         return new
     chosen = _chosen(new)
@@ -64,7 +67,8 @@ def check_pod_rules(new: Obj, live: Obj | None, *, as_kubernetes: bool, are_know
         is_new = has_dollars and not _template(live)
         return ("$$ in a command or variable is one $, as in Kubernetes: for two, write $$$$",) if is_new else ()
     remedy = f"{_CHOOSE} to {KUBERNETES}, which replaces the pods" if are_known else _RAISE_LEAST_VERSION
-    names, stored_names = _naming(_workload(new)), _naming(_workload(live))
+    names = _naming(_workload(new))
+    stored_names = _naming(_workload(live))
     warnings = [f"{name} is ignored: {remedy}" for name in names if names[name] != stored_names.get(name)]
     if has_dollars and as_kubernetes:
         warnings.append(f"$$ stays two signs here, unlike in Kubernetes: {remedy}")
@@ -88,7 +92,8 @@ def _rules(workload: Obj, stored: Obj) -> Obj:
 
     Kubernetes lets neither serviceName nor completionMode change, so a write without them keeps the stored ones.
     """
-    rules, before = _naming(workload), _mapping(stored.get(POD_RULES))
+    rules = _naming(workload)
+    before = _mapping(stored.get(POD_RULES))
     annotated = _notes(workload)
     if workload["spec"].get("ordered"):  # a StatefulSet names its pods itself
         rules |= {"hostname": "", "subdomain": statefulsets.OWNER.kept_of(annotated).get("serviceName", before.get("subdomain"))}

@@ -38,9 +38,11 @@ _NEUTRAL_VALUES: Mapping[str, tuple[Any, ...]] = {
 _HOST_USERS = "hostUsers"
 """A stored object may have this field with a value that a new one may not have."""
 
-_CONTEXT, _READ_ONLY = "securityContext", "readOnlyRootFilesystem"
+_CONTEXT = "securityContext"
+_READ_ONLY = "readOnlyRootFilesystem"
 
-NUMBER, OWN_NAME = "Number", "Name"
+NUMBER = "Number"
+OWN_NAME = "Name"
 """These are the values of a template's ``identity``.
 
 With NUMBER its programs know themselves by their replica's number. With OWN_NAME its only replica has the workload's name, as a
@@ -105,7 +107,9 @@ class IgnoredFields:
             parts = msgspec.json.decode(text or "{}", type=dict[str, dict[str, Any]])
         except (msgspec.DecodeError, TypeError):
             return kept
-        kept.own, kept.metadata, kept.pod = parts.get(own, {}), parts.get("metadata", {}), parts.get("pod", {})
+        kept.own = parts.get(own, {})
+        kept.metadata = parts.get("metadata", {})
+        kept.pod = parts.get("pod", {})
         kept.containers = {name: part for name, part in parts.get("containers", {}).items() if isinstance(part, dict)}
         kept.wishes, kept.datasets, kept.unread = (parts.get(name, {}) for name in ("wishes", "datasets", "unread"))
         kept.defaults = parts.get("defaults", {})
@@ -224,8 +228,10 @@ def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> 
 
 def _shown_container(container: Obj, kept: Obj, kept_pod: Obj) -> Obj:
     """Returns a container in Kubernetes' form. Its securityContext is shown as written, if that still means what is stored."""
-    new, kept = dict(container), dict(kept)
-    context, written = _shown_context(pop_fields(new, (_CONTEXT, _READ_ONLY))), kept.pop(_CONTEXT, None)
+    new = dict(container)
+    kept = dict(kept)
+    context = _shown_context(pop_fields(new, (_CONTEXT, _READ_ONLY)))
+    written = kept.pop(_CONTEXT, None)
     if isinstance(written, dict) and _shown_context(_our_context(written)) == context:
         context = {_CONTEXT: written}
     if (replaced_variables := kept.pop(stand_ins.KEPT, None)) and "env" in new:
@@ -246,8 +252,10 @@ def ignored_schemas(ignored: Mapping[str, str]) -> Schema:
 def template_schema(workload: Schema) -> Schema:
     """Returns the fields of pods, made of the Workload's."""
     fields = workload["properties"]["spec"]["properties"]
-    template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
-    metadata, rules = template.pop("metadata"), template.pop(POD_RULES)["properties"]
+    template = dict(fields["template"]["properties"])
+    placement = fields["placement"]["properties"]
+    metadata = template.pop("metadata")
+    rules = template.pop(POD_RULES)["properties"]
     template |= {name: rules[name] for name in NAMING}
     for name in ("network", "fencing", "runtimeClass", "backoffLimit", "taskPool", "gpuModel", "gpuMemory"):
         del template[name]

@@ -100,7 +100,8 @@ def wishes_of(pod: Obj, own: OwnPods) -> Iterator[SpreadWish]:
         yield from _constraint_wishes(constraint, own, (CONSTRAINTS, index))
     anti_affinity = _field(pod.get("affinity"), "podAntiAffinity")
     for index, weighted in enumerate(_as_list(_field(anti_affinity, PREFERRED))):
-        term, path = _field(weighted, "podAffinityTerm"), ("affinity", "podAntiAffinity", PREFERRED, index)
+        term = _field(weighted, "podAffinityTerm")
+        path = ("affinity", "podAntiAffinity", PREFERRED, index)
         why = own.unspread or _why_no_rule(term, own)
         yield SpreadWish(path, None if why else rule(_DOMAINS[term["topologyKey"]], preferred=True), why)
 

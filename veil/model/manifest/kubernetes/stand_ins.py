@@ -11,7 +11,8 @@ from veil.model.kube_rules.selectors import dig
 KEPT = "fieldRefs"
 """A container's ignored fields have each replaced ``fieldRef`` under this key, by its variable's name."""
 
-UID, _ACCOUNT = "metadata.uid", "spec.serviceAccountName"
+UID = "metadata.uid"
+_ACCOUNT = "spec.serviceAccountName"
 
 
 def replaced(variables: list[Any], pod: Obj) -> tuple[list[Any], Obj]:

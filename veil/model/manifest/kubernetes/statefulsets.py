@@ -46,7 +46,12 @@ def holds(workload: Obj) -> bool:
 def workload_of(statefulset: Obj) -> Obj:
     """Returns the Workload that a StatefulSet stands for."""
     spec = statefulset.get("spec")
-    claims, retention = (spec.get(TEMPLATES), spec.get(RETENTION)) if isinstance(spec, dict) else (None, None)
+    if isinstance(spec, dict):
+        claims = spec.get(TEMPLATES)
+        retention = spec.get(RETENTION)
+    else:
+        claims = None
+        retention = None
 
     def change(spec: Obj) -> None:
         _to_workload_spec(spec, claims)

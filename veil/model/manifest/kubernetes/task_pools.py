@@ -96,7 +96,8 @@ def _figure(pool: Obj, bound: _Bound) -> int | None:
 def workload_of(pool: Obj) -> Obj:
     """Returns the Workload that a TaskPool stands for. What is malformed is left to the Workload's schema."""
     new = {name: part for name, part in pool.items() if name != "status"} | {"kind": "Workload"}
-    metadata, spec = pool.get("metadata"), pool.get("spec") or {}
+    metadata = pool.get("metadata")
+    spec = pool.get("spec") or {}
     if not (isinstance(metadata, dict) and isinstance(spec, dict) and isinstance(labels := metadata.get("labels") or {}, dict)):
         return new
     rest = {name: value for name, value in spec.items() if value is not None}

@@ -40,18 +40,19 @@ def without_wishes(obj: Obj) -> tuple[Obj, list[Path]]:
 def with_pod_notes(workload: Obj, revision: Obj) -> Obj:
     """Returns ``workload`` with the ignored pod fields of an earlier ``revision``, whose placement may come from wishes."""
     for owner, _ in _KINDS:
-        earlier, kept = owner.ignored_fields(revision), owner.ignored_fields(workload)
+        earlier = owner.ignored_fields(revision)
+        kept = owner.ignored_fields(workload)
         if earlier.pod or earlier.wishes:
-            kept.pod, kept.wishes = (
-                earlier.pod,
-                {name: value for name, value in kept.wishes.items() if name != "apart"} | earlier.wishes,
-            )
+            kept.pod = earlier.pod
+            kept.wishes = {name: value for name, value in kept.wishes.items() if name != "apart"} | earlier.wishes
             return owner.with_note(workload, kept)
     return workload
 
 
 def _set_aside(owner: PodOwner, workload: Obj) -> tuple[Obj, list[Path]]:
-    kept, spec, own = owner.ignored_fields(workload), dict(workload["spec"]), owner.pods_of(workload)
+    kept = owner.ignored_fields(workload)
+    spec = dict(workload["spec"])
+    own = owner.pods_of(workload)
     paths: list[Path] = []
     placement = dict(spec.get("placement", {}))
     if kept.wishes.get("apart") and placement.pop("apart", None) == apart_of(kept.pod, own, wishes=True):

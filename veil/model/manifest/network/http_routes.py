@@ -36,7 +36,8 @@ def to_http_route(ingress: Obj) -> Obj:
 
     Each parent gets the conditions that tools wait for, once this node has tried to serve the route.
     """
-    spec, own_conditions = ingress["spec"][ROUTE], (ingress.get("status") or {}).get("conditions") or ()
+    spec = ingress["spec"][ROUTE]
+    own_conditions = (ingress.get("status") or {}).get("conditions") or ()
     generation = {"observedGeneration": ingress["metadata"].get("generation", 0)}
     conditions = [
         condition | generation | {"type": kind} for condition in own_conditions for kind in ("Accepted", "ResolvedRefs")
@@ -63,7 +64,8 @@ def schema() -> schemas.Schema:
 
 def broken(ingress: Obj) -> Iterator[tuple[Path, str]]:
     """Yields what a route that its schema allows asks for, and Veil cannot do."""
-    spec, namespace = ingress["spec"], ingress["metadata"].get("namespace")
+    spec = ingress["spec"]
+    namespace = ingress["metadata"].get("namespace")
     for name in sorted(spec.keys() & {"rules", "defaultBackend", "tls"}):
         yield ("spec", name), f"cannot stand beside {ROUTE}: an Ingress and an HTTPRoute need different names"
     if "issuer" in spec and any(host.startswith("*") for host in spec[ROUTE].get("hostnames") or ["*"]):
@@ -99,7 +101,8 @@ def with_rules(ingress: Obj) -> Obj:
     if not holds(ingress):
         return ingress
     spec = dict(ingress["spec"])
-    route, backends = spec.pop(ROUTE), dict[tuple[str, bool], list[Obj]]()
+    route = spec.pop(ROUTE)
+    backends = dict[tuple[str, bool], list[Obj]]()
     for rule in route["rules"]:
         shares = [
             {"service": {"name": service["name"], "port": {"number": service["port"]}}, "weight": service.get("weight", 1)}

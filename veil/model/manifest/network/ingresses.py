@@ -38,7 +38,8 @@ _CONTROLLERS = (
 
 def ours(obj: Obj) -> Obj:
     """Returns an Ingress in our form, without its status, which the node sets."""
-    spec, metadata = obj.get("spec"), obj.get("metadata")
+    spec = obj.get("spec")
+    metadata = obj.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     rest = {name: value for name, value in obj.items() if name != "status"}
     if isinstance(spec, dict) and isinstance(annotations, dict):
@@ -48,7 +49,8 @@ def ours(obj: Obj) -> Obj:
 
 def to_kubernetes(obj: Obj) -> Obj:
     """Returns an Ingress in Kubernetes' form. Annotations stay on one node, so other nodes make their own from the fields."""
-    spec, annotations = obj.get("spec") or {}, obj["metadata"].get("annotations") or {}
+    spec = obj.get("spec") or {}
+    annotations = obj["metadata"].get("annotations") or {}
     own_fields = {name: spec[name] for name in ("issuer", "redirect") if spec.get(name, True) is not True}
     if _fields_from_annotations(annotations) != own_fields:
         annotations = {name: value for name, value in annotations.items() if not _fields_from_annotations({name: value})}

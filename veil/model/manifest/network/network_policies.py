@@ -117,7 +117,8 @@ class PolicyTable:
             self._encoded.pop(name, None)
             self._policies_by_label.put(name, ())
         if concerned or unread != self._unread:
-            self._unread, self._fitting = unread, tuple(self._within_limits(unread))
+            self._fitting = tuple(self._within_limits(unread))
+            self._unread = unread
         return EncodedPolicies(tuple(self._ruled.values), self._fitting)
 
     def _put_workload(self, name: str, workload: Obj) -> Iterable[PodLabel]:
@@ -129,7 +130,8 @@ class PolicyTable:
         self._ruled.put(name, encode(RuledWorkload(name=name, peers=self._peers(name))))
         if (summary := _labels_and_ports(workload)) == self._workloads.get(name):
             return ()
-        self._workloads[name], labels = summary, (_EVERY, *text_labels(summary.labels))
+        labels = (_EVERY, *text_labels(summary.labels))
+        self._workloads[name] = summary
         return self._workloads_by_label.put(name, labels) + labels
 
     def _within_limits(self, unread: int) -> Iterator[bytes]:
@@ -166,7 +168,8 @@ def _read(policy: Obj, space: _Space) -> ReadPolicy:
     spec: Obj = policy.get("spec") or {}
     if not spec:
         return NOTHING
-    selected, types = _selected(spec.get("podSelector") or {}, space), types_of(spec)
+    selected = _selected(spec.get("podSelector") or {}, space)
+    types = types_of(spec)
     ingress, egress = (
         tuple(rule for written in spec.get(name.lower()) or () for rule in make(written, selected, space))
         if name in types
@@ -289,7 +292,8 @@ def _has_named_ports(rule: Obj) -> bool:
 def _ranges(rule: Obj, named: Mapping[str, tuple[str, int]]) -> tuple[PortRange, ...]:
     ranges = []
     for port in rule.get("ports") or ():
-        protocol, first = port.get("protocol", "TCP"), port.get("port")
+        protocol = port.get("protocol", "TCP")
+        first = port.get("port")
         if isinstance(first, str):
             named_protocol, first = named.get(first, ("", 0))
             if named_protocol != protocol:

@@ -11,7 +11,8 @@ from typing import Any
 from veil.base.types import Obj
 from veil.errors import InvalidInput
 
-FIRST, LAST = 30000, 32767
+FIRST = 30000
+LAST = 32767
 """This is Kubernetes' own range: it lies below the ports that machines take for their own connections."""
 
 OPENS = ("NodePort", "LoadBalancer")
@@ -63,7 +64,8 @@ def _free(seed: str, taken: set[int]) -> int:
 
     The search starts at a hash of ``seed``, so two Services that are made at once on different nodes rarely get the same port.
     """
-    start, count = int.from_bytes(hashlib.sha256(seed.encode()).digest()[:8]), LAST - FIRST + 1
+    start = int.from_bytes(hashlib.sha256(seed.encode()).digest()[:8])
+    count = LAST - FIRST + 1
     for step in range(count):
         if (port := FIRST + (start + step) % count) not in taken:
             return port

@@ -22,7 +22,8 @@ from veil.model.wire.network_policies import Protocol
 K = TypeVar("K")
 V = TypeVar("V")
 
-UNLISTED, OPEN = "unlistedPorts", "Open"
+UNLISTED = "unlistedPorts"
+OPEN = "Open"
 """A Namespace's spec has this field and value from the start if this release made it."""
 
 
@@ -152,7 +153,8 @@ def _named_ports(workload: Obj) -> tuple[PortCalled, ...]:
 
 def _service_entry(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) -> Listed:
     spec = service.get("spec") or {}
-    selector, service_ports = spec.get("selector") or {}, spec.get("ports") or ()
+    selector = spec.get("selector") or {}
+    service_ports = spec.get("ports") or ()
     matches_by_label = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
     selected = sorted(set.intersection(*matches_by_label)) if matches_by_label else []
     named_ports = [

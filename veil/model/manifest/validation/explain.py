@@ -58,7 +58,8 @@ def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
 
 def _message(error: Any, typed: str = "") -> str:
     """Returns the text of one error; ``typed`` is a number as its author wrote it, where that differs."""
-    wanted, part = error.validator_value, error.schema
+    wanted = error.validator_value
+    part = error.schema
     may_be_secret = part.get("x-veil-secret") and not isinstance(error.instance, bool | None)
     value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else display_value(error.instance)
     messages: dict[str, Callable[[], str]] = {

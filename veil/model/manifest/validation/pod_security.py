@@ -14,8 +14,10 @@ from veil.model.manifest.machine_needs import needs_of
 from veil.model.manifest.values.located import Path
 
 PREFIX = "pod-security.kubernetes.io/"
-ENFORCE, WARN, AUDIT = MODES = (f"{PREFIX}enforce", f"{PREFIX}warn", f"{PREFIX}audit")
-PRIVILEGED, BASELINE, RESTRICTED = LEVELS = ("privileged", "baseline", "restricted")
+MODES = (f"{PREFIX}enforce", f"{PREFIX}warn", f"{PREFIX}audit")
+ENFORCE, WARN, AUDIT = MODES
+LEVELS = ("privileged", "baseline", "restricted")
+PRIVILEGED, BASELINE, RESTRICTED = LEVELS
 
 WITH_TEMPLATES = ("Workload", "CronJob")
 

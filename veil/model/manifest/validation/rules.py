@@ -119,7 +119,8 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
 
 
 def _service(spec: dict[str, Any]) -> Iterator[Broken]:
-    ports, opens = spec.get("ports", []), spec.get("type") in node_ports.OPENS
+    ports = spec.get("ports", [])
+    opens = spec.get("type") in node_ports.OPENS
     if not ports and spec.get("clusterIP") != "None":
         yield ("spec", "ports"), "name the ports at which it is reached, or set clusterIP to None for those of the containers"
     if spec.get("type") == "NodePort" and spec.get("clusterIP") == "None":
@@ -199,7 +200,8 @@ def _placement(placement: dict[str, Any]) -> Iterator[Broken]:
 
 
 def _runtime_class(spec: dict[str, Any]) -> Iterator[Broken]:
-    template, selector = spec["template"], spec.get("placement", {}).get("nodeSelector", {})
+    template = spec["template"]
+    selector = spec.get("placement", {}).get("nodeSelector", {})
     if template.get("runtimeClassName", class_of(template)) != class_of(template):
         yield ("spec", "template", "runtimeClassName"), "runtimeClass names another one: remove one of them"
     for label in selecting(template):
@@ -366,7 +368,9 @@ def _downward_api_files(source: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _secret(secret: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
-    is_inline, texts, binary = "files" in secret or "binary" in secret, secret.get("files", {}), secret.get("binary", {})
+    is_inline = "files" in secret or "binary" in secret
+    texts = secret.get("files", {})
+    binary = secret.get("binary", {})
     if is_inline == ("secretName" in secret):
         yield path, "needs exactly one of files, secretName"
     if is_inline and not sealed:
@@ -550,7 +554,8 @@ def _revealing_policy(obj: dict[str, Any]) -> Iterator[Broken]:
 
 def _zero_limits(obj: dict[str, Any]) -> Iterator[Broken]:
     """Yields a remark for each limit of 0, which is none, as in Kubernetes."""
-    template, remark = template_in(obj), "is 0, which means no limit: write the most that it may use"
+    template = template_in(obj)
+    remark = "is 0, which means no limit: write the most that it may use"
     where: Path = ("spec", "workload", "spec", "template") if obj["kind"] == "CronJob" else ("spec", "template")
     for index, volume in enumerate(template.get("volumes", ())):
         if not parse_bytes(volume.get("emptyDir", {}).get("sizeLimit", 1)):

@@ -95,7 +95,8 @@ REFUSED_KINDS = frozenset(_INSTEAD)
 
 def why_needless(document: Any) -> str:
     """Returns why a file's document is left out with a warning; empty for one that is not."""
-    kind, version = dig(document, ["kind"]), dig(document, ["apiVersion"])
+    kind = dig(document, ["kind"])
+    version = dig(document, ["apiVersion"])
     if (kind, version) == ("PodDisruptionBudget", "policy/v1beta1"):
         return "write it as policy/v1, or drains ignore it"
     return NEEDLESS.get(kind, "") if isinstance(kind, str) else ""
@@ -273,7 +274,8 @@ def _errors(located: Located, kinds: Sequence[str], *, rules: bool) -> Iterator[
 
 
 def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[FieldError]:
-    version, kind = value.get("apiVersion"), value.get("kind")
+    version = value.get("apiVersion")
+    kind = value.get("kind")
     if version is None and kind is None and isinstance(value.get("services"), dict):
         yield located.error((), "is a compose file: `veil convert -f` converts it to manifests")
         return

@@ -34,7 +34,8 @@ def public_warnings(decided: Obj, *, is_new: bool) -> tuple[str, ...]:
     """Returns a warning if the template of a Workload or a CronJob is public."""
     if _spec(decided).get(FIELD):
         return ()
-    kind, field = decided["kind"], ".".join((*_SPECS[decided["kind"]], FIELD))
+    kind = decided["kind"]
+    field = ".".join((*_SPECS[decided["kind"]], FIELD))
     effect = "" if is_new or kind == "CronJob" else ", which replaces its replicas"
     return (
         f"all members can read the images, commands, variables and files of {kind} {decided['metadata']['name']}: "

@@ -58,7 +58,8 @@ class Located:
         The items of ``kind: List`` have any kind; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.
         """
         whole = self.value if isinstance(self.value, dict) else {}
-        kind, items = str(whole.get("kind", "")), whole.get("items")
+        kind = str(whole.get("kind", ""))
+        items = whole.get("items")
         if not kind.endswith("List") or not isinstance(items, list):
             return [self]
         if item_kind := kind.removesuffix("List"):

@@ -28,7 +28,8 @@ def has_stopped(condition: Obj) -> bool:
 
 
 def _condition_of_backups(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
-    state, rule = state_of(claim, store), claim.rule
+    state = state_of(claim, store)
+    rule = claim.rule
     last_s = state.copied_s or claim.since_s
     if rule.problem:
         return _condition("False", "RuleInvalid", rule.problem)
@@ -46,7 +47,8 @@ def _condition_of_backups(claim: BackedClaim, store: ObjectStore, now_s: float) 
 
 def _condition_of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
     """Returns why an annotation on this node has no effect."""
-    namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
+    namespace = claim["metadata"]["namespace"]
+    name = claim["metadata"]["name"]
     workloads = store.list("Workload", namespace) if name[-1].isdigit() else ()
     owners = [claim] if backup_rules(claim) else []
     owners += [workload for workload in workloads if (own := as_own(workload, name)) and own.volume in backup_rules(workload)]

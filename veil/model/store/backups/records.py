@@ -174,7 +174,9 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
     The result has no rules if the annotations were removed. A write that leaves this node's annotations alone does not replace
     recorded rules, because another node may have received newer ones.
     """
-    rules, live_rules, metadata = backup_rules(obj), backup_rules(live) if live else {}, metadata_of(obj)
+    rules = backup_rules(obj)
+    live_rules = backup_rules(live) if live else {}
+    metadata = metadata_of(obj)
     record = store.find(RECORD, metadata.get("namespace", ""), rules_name(obj["kind"], metadata["name"]))
     if not rules and not live_rules and (live is not None or record is None):
         return None
@@ -220,7 +222,8 @@ def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, st
 
     A StatefulSet's record still applies after its deletion, until another StatefulSet of that name is written.
     """
-    namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
+    namespace = claim["metadata"]["namespace"]
+    name = claim["metadata"]["name"]
     own = rules_in(store.find(RECORD, namespace, rules_name(CLAIM, name)))
     if own is not None and "" in own.rules and own.uid in (claim["metadata"].get("uid"), _owner_uid(claim)):
         yield own, ""

@@ -7,7 +7,10 @@ from typing import NamedTuple
 from veil.base.types import Figures
 from veil.errors import WireInvalid
 
-SECOND_MS, MINUTE_MS, HOUR_MS, DAY_MS = 1000, 60_000, 3_600_000, 86_400_000
+SECOND_MS = 1000
+MINUTE_MS = 60_000
+HOUR_MS = 3_600_000
+DAY_MS = 86_400_000
 
 AMOUNT_MAX = 1e30
 """No sum of such amounts overflows."""

@@ -35,7 +35,8 @@ class TaskObjects:
 
 
 def _key(obj: Obj) -> tuple[str, str, int]:
-    metadata, spec = metadata_of(obj), obj["spec"]
+    metadata = metadata_of(obj)
+    spec = obj["spec"]
     return metadata["namespace"], spec.get("workload", metadata["name"]), spec.get("replica", -1)
 
 

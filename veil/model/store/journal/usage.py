@@ -16,7 +16,9 @@ from veil.base.types import NamespaceId, PeerId
 from veil.model.store.database import transaction, unsynced
 from veil.model.store.journal.amounts import DAY_MS, HOUR_MS, MINUTE_MS, NOTHING, SECOND_MS, Amounts
 
-LENT, BORROWED, DISPUTED = "lent", "borrowed", "disputed"
+LENT = "lent"
+BORROWED = "borrowed"
+DISPUTED = "disputed"
 """The sides of a meter. A borrower counts as disputed what a lender reports beyond the possible."""
 
 GRAINS = ((400 * DAY_MS, DAY_MS), (2 * DAY_MS, HOUR_MS), (2 * HOUR_MS, MINUTE_MS))

@@ -70,7 +70,9 @@ class RecentContents:
         """Makes ``pieces`` the present content. ``digest`` is the SHA-256 of them all, one after the other."""
         if digest == self._digest:
             return
-        self._digest, self._pieces, self._patches = digest, pieces, {}
+        self._digest = digest
+        self._pieces = pieces
+        self._patches = {}
         self._layouts.pop(digest, None)
         self._layouts[digest] = array("q", map(hash, pieces)), array("I", accumulate(map(len, pieces[:-1]), initial=0))
 
@@ -85,13 +87,15 @@ class RecentContents:
     def _steps(self, starts: dict[int, int]) -> tuple[PatchStep, ...]:
         steps: list[PatchStep] = []
         added: list[bytes] = []
-        start = end = 0
+        start = 0
+        end = 0
         for piece in self._pieces:
             if (at := starts.get(hash(piece))) is None:
                 added.append(piece)
                 continue
             if added or at != end:
                 steps.append(PatchStep(start=start, end=end, added=b"".join(added)))
-                start, added = at, []
+                start = at
+                added = []
             end = at + len(piece)
         return (*steps, PatchStep(start=start, end=end, added=b"".join(added)))

@@ -25,7 +25,8 @@ _NUMBERS = {
     "veil.dev/min-ready": "min_ready_s",
     "veil.dev/partition": "partition",
 }
-_ENDED, _DATA = "veil.dev/ended", "veil.dev/data"
+_ENDED = "veil.dev/ended"
+_DATA = "veil.dev/data"
 
 STEERING_LABELS = {**_FLAGS, **_NUMBERS, _ENDED: "ended", _DATA: "places"}
 """Maps each such label to the field of :class:`Steering` that it stands for."""
@@ -81,7 +82,8 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
     @classmethod
     def of(cls, envelope: _Envelope) -> "EnvelopeV4":
         """Returns ``envelope`` in this form. Raises LimitExceeded where this form has no room for it."""
-        steering_labels, selector = _labels(envelope.steering), envelope.selected_labels
+        steering_labels = _labels(envelope.steering)
+        selector = envelope.selected_labels
         if len(envelope.labels | steering_labels) > LABELS_MAX:
             room = LABELS_MAX - len(steering_labels)
             raise LimitExceeded(

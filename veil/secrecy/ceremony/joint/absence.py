@@ -61,7 +61,8 @@ def absence(
     """Returns the error of the dealer ``me`` for those that have not done their part of ``step``."""
     peers = [attempt.peers[dealer] for dealer in missing]
     lines = [_line(attempt, names, step, dealer, standing) for dealer, standing in missing.items()]
-    has_any_left, next_steps = any(standing.left for standing in missing.values()), advice(attempt, step, listed(names, peers))
+    has_any_left = any(standing.left for standing in missing.values())
+    next_steps = advice(attempt, step, listed(names, peers))
     awaited = {other for standing in missing.values() for other in standing.waits_for} - {me, *missing}
     if _is_escape(attempt, step) and (suspects := [attempt.peers[other] for other in attempt.dealers if other in awaited]):
         next_steps += (
@@ -84,7 +85,8 @@ async def record_stop(files: CeremonyFiles, transcript: DealerTranscript, posts:
     They are the dealers whose header is missing, and those that these wait for. If none is missing, this dealer has stopped its
     own checks, and all others stay on record.
     """
-    attempt, step = transcript.attempt, transcript.last
+    attempt = transcript.attempt
+    step = transcript.last
     if step is None or not _is_escape(attempt, step):
         return []
     missing = transcript.lacking(step)

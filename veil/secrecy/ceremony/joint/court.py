@@ -97,7 +97,8 @@ class CeremonyCourt:
         coins = self._whole(COIN, headers)
         if opening.step != OPEN or coins is None or opening.follows != digest_of_step(coins):
             return None
-        withheld, kept = opening.says.index(b""), self.attempt.pick_run(coins)
+        withheld = opening.says.index(b"")
+        kept = self.attempt.pick_run(coins)
         if withheld == kept:
             return None
         return Conviction(opening.dealer, f"withheld its seed of run {withheld + 1}, though run {kept + 1} is the one to keep")
@@ -107,7 +108,8 @@ class CeremonyCourt:
 
         An honest dealer's message is valid whatever it has received, and validity depends on no secret.
         """
-        step, message_digest = header.step, sha256(message)
+        step = header.step
+        message_digest = sha256(message)
         if step.kind != "play" or step.turn >= self.mathematics.turns or message_digest not in header.says:
             return None
         try:
@@ -143,7 +145,8 @@ class CeremonyCourt:
             await self.mathematics.player(self.attempt.context(run), number, seeds_by_player[number])
             for number in sorted(seeds_by_player)
         ]
-        parts, before = list[bytes](), None
+        parts = list[bytes]()
+        before = None
         async with aclosing(self._statements(run, players, parts if to_the_answer else None)) as statements:
             async for step, due in statements:
                 signed = self._whole(step, headers)

@@ -32,7 +32,8 @@ class JointDealer(BoundDealer):
     """Plays one dealer in each of several runs."""
 
     async def deal(self) -> None:
-        runs, progress = self._attempt.terms.runs, self.site.progress
+        runs = self._attempt.terms.runs
+        progress = self.site.progress
         for run in range(runs):
             with progress.step(f"run {run + 1} of {runs} played"):
                 await self._commit_to_run(run)
@@ -60,7 +61,8 @@ class JointDealer(BoundDealer):
         await AttemptPosts(self.site, self._attempt).drop_run(run)
 
     async def _play(self, kind: StepKind, run: int) -> RunPlayer:
-        me, mathematics = self.transcript.me, self.mathematics
+        me = self.transcript.me
+        mathematics = self.mathematics
         player = await mathematics.player(self._attempt.context(run), me, self.secrets.seeds[run])
         for turn in range(mathematics.turns):
             step = CeremonyStep(kind=kind, run=run, turn=turn)
@@ -104,7 +106,8 @@ class JointDealer(BoundDealer):
         await self._lockstep.watch(HEAD, ask, lambda: bool(hashes))
         if hashes:
             return hashes[0]
-        head, peer = await self.site.blocks.head(), self._attempt.peers[named_by]
+        head = await self.site.blocks.head()
+        peer = self._attempt.peers[named_by]
         hint = "nothing is lost: the same command goes on when the chain has confirmed the block"
         if head >= block - 1:
             raise DeadlineExceeded(f"the chain has not confirmed block {block}; its newest is {head}", hint=hint)

@@ -108,7 +108,8 @@ class CeremonyFiles:
 
     def save_stops(self, attempt: Digest, dealers: Iterable[PeerId]) -> None:
         """Makes exactly ``dealers`` those that have stopped in an attempt. A kill meanwhile leaves more of them, never fewer."""
-        folder, wanted = self._directory / "stopped", {self._stop(dealer, attempt) for dealer in dealers}
+        folder = self._directory / "stopped"
+        wanted = {self._stop(dealer, attempt) for dealer in dealers}
         present = set(folder.glob(f"[!.]*.{attempt.hex()[:16]}"))
         for path in sorted(wanted - present):
             replace_file(path, b"")

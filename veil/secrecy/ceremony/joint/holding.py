@@ -65,7 +65,8 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, out: Path) ->
     the errors of :mod:`veil.secrecy.ceremony.joint.failures`, and Unavailable for a part of this machine.
     """
     _check(request, site)
-    committee, dealers = request.committee, len(request.dealers)
+    committee = request.committee
+    dealers = len(request.dealers)
     plan = request.plan.for_committee(len(committee.peers))
     ceremony_plan = make_plan(request.epoch, len(committee.peers), plan.threshold, plan.circuits, plan.parameters)
     decryptions_of(ceremony_plan, dealers)

@@ -77,7 +77,8 @@ async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) ->
     Raises DealerCheated if there is evidence against one of them. Raises DealerRefused if one has stopped after the pick of an
     earlier attempt: a cheat can escape the checks that way, and a new attempt would give it a new chance.
     """
-    transcript, evidence_by_path = _load_transcript(site, files), files.evidence()
+    transcript = _load_transcript(site, files)
+    evidence_by_path = files.evidence()
     for evidence in evidence_by_path.values():
         if transcript and evidence.hellos == transcript.attempt.hellos:
             await _end_attempt(site, files, transcript, evidence.accusation)
@@ -142,14 +143,16 @@ async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, 
 async def give_up(site: DealerSite) -> Epoch | None:
     """Ends the unfinished attempt, and returns its epoch's number, or None. Raises Conflict while a command runs."""
     with own_files(site) as files:
-        secrets, transcript = files.seeds(), _load_transcript(site, files)
+        secrets = files.seeds()
+        transcript = _load_transcript(site, files)
         if transcript is None:
             if secrets is not None:
                 await site.post.drop(HELLO)
             files.discard()
             await drop_payloads(site.post)
         else:
-            attempt, step = transcript.attempt, transcript.last
+            attempt = transcript.attempt
+            step = transcript.last
             stopped = await record_stop(files, transcript, AttemptPosts(site, attempt))
             if step and (missing := stopped or [attempt.peers[dealer] for dealer in transcript.lacking(step)]):
                 site.progress.note(f"Tell the other operators. {advice(attempt, step, listed({}, missing))}")
@@ -195,9 +198,11 @@ async def _convict(
     site: DealerSite, files: CeremonyFiles, transcript: DealerTranscript, proven: CheatProven, names: DealerNames
 ) -> DealerCheated:
     """Saves the evidence against a cheat, ends the attempt with the accusation, and returns the error to raise."""
-    attempt, accusation = transcript.attempt, proven.accusation
+    attempt = transcript.attempt
+    accusation = proven.accusation
     signed = accusation if isinstance(accusation, Signed) else sign(site.identity, site.cluster, accusation)
-    cheat, finding = attempt.peers[proven.conviction.dealer], proven.conviction.finding
+    cheat = attempt.peers[proven.conviction.dealer]
+    finding = proven.conviction.finding
     evidence = CheatEvidence(hellos=attempt.hellos, accusation=signed, cheat=cheat, finding=finding)
     path = files.save_evidence(f"epoch-{attempt.terms.epoch}-{attempt.name.hex()[:16]}", evidence)
     await _end_attempt(site, files, transcript, signed)

@@ -126,7 +126,9 @@ class Lockstep:
         """Returns the payloads, once they and all headers are here. The notice follows every change meanwhile."""
         if not self._missing(wanted):
             return {}
-        posted_state, checked, since_s = None, 0, 0.0
+        posted_state = None
+        checked = 0
+        since_s = 0.0
         async with polling(partial(self._ask, dealer, wanted) for dealer in self._others) as polls:
             while True:
                 await self._judge_accusations()
@@ -139,7 +141,8 @@ class Lockstep:
                 if not missing:
                     break
                 if wanted.step == CHECKED and (progress := sum(other.checked for other in self._others.values())) > checked:
-                    checked, since_s = progress, polls.waited_s
+                    checked = progress
+                    since_s = polls.waited_s
                 if left := {dealer: standing for dealer, standing in missing.items() if standing.left}:
                     raise absence(self._attempt, self._names, wanted.step, left, me=self._transcript.me)
                 if polls.waited_s - since_s >= self._site.patience_s:
@@ -156,7 +159,8 @@ class Lockstep:
 
     async def _ask(self, dealer: int, wanted: _AwaitedPosts) -> None:
         """Asks one dealer once. A bad post proves nothing to a third party, so it counts as no post."""
-        standing, name = self._others[dealer], self._names[self._attempt.peers[dealer]]
+        standing = self._others[dealer]
+        name = self._names[self._attempt.peers[dealer]]
         notice_error = await _failure(self._read_notice(dealer, standing))
         error = await _failure(self._fetch_payload(dealer, wanted)) or notice_error
         standing.trouble = _trouble(error) if error else ""
@@ -173,7 +177,8 @@ class Lockstep:
             return
         headers = [header for signed in notice.headers if (header := self._attempt.read(signed))]
         astray = [header for header in headers if not await self._admit(header)]
-        standing.waits_for, standing.left = notice.waits_for, notice.state == "left"
+        standing.waits_for = notice.waits_for
+        standing.left = notice.state == "left"
         standing.checked = max(standing.checked, notice.checked)
         if notice.state == "accusing" and not standing.heard:
             self._accusations[dealer] = await self._posts.accusation(dealer)
@@ -186,7 +191,8 @@ class Lockstep:
 
         These checks never suspend, so no other poll comes between them and the keeping.
         """
-        transcript, step = self._transcript, header.step
+        transcript = self._transcript
+        step = header.step
         if stored := transcript.header(step, header.dealer):
             await self._court.examine("two-headers", [stored, header])
             return True

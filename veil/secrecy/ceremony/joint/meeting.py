@@ -80,7 +80,8 @@ class DealersMeeting:
                 if seen != posted:
                     await _post(self._site, DealerGreeting(hello=self._hello, seen=(posted := seen)))
                     continue  # it decides only by hellos that its greeting lists
-                differing, late = self._differing(), polls.waited_s >= self._site.patience_s
+                differing = self._differing()
+                late = polls.waited_s >= self._site.patience_s
                 if differing and (late or self._all_have_read_mine()):
                     raise TermsDiffer(
                         "\n".join(differing.values()),
@@ -105,10 +106,8 @@ class DealersMeeting:
             self._troubles[peer] = UNREACHABLE
             return
         except (LimitExceeded, Untrusted):
-            greeting, self._troubles[peer] = (
-                None,
-                "its hello is too large, malformed, not signed by it, or of another version of Veil",
-            )
+            greeting = None
+            self._troubles[peer] = "its hello is too large, malformed, not signed by it, or of another version of Veil"
         else:
             self._troubles[peer] = "its operator has not started the command"
         if greeting is None or (greeting.over and self._digest not in greeting.seen):

@@ -48,8 +48,11 @@ def first_time_of(step: CeremonyStep) -> CeremonyStep | None:
 
 def flaw_of(attempt: CeremonyAttempt, header: SignedHeader) -> str:
     """Returns why no honest dealer signs this header, whatever it has received; or nothing."""
-    says, dealer, runs = header.says, header.dealer, attempt.terms.runs
-    sizes, players = [len(value) for value in says], len(attempt.players_of(dealer))
+    says = header.says
+    dealer = header.dealer
+    runs = attempt.terms.runs
+    sizes = [len(value) for value in says]
+    players = len(attempt.players_of(dealer))
     match header.step.kind:
         case "play" | "again":
             well_formed = sizes == [DIGEST_BYTES for _ in attempt.dealers] * players

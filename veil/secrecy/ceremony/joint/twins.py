@@ -44,7 +44,8 @@ class TwinDealer(BoundDealer):
         """Returns the draft of the epoch, or None as soon as a check fails."""
         if self.transcript.own_statement(_REOPEN):
             return None  # the seed is public, so these keys are never signed
-        seeds, context = self._attempt.players_seeds(self.transcript.me, self.secrets.seeds[_RUN]), self._attempt.context(_RUN)
+        seeds = self._attempt.players_seeds(self.transcript.me, self.secrets.seeds[_RUN])
+        context = self._attempt.context(_RUN)
         try:
             with self.site.progress.step("the run played, each message by two dealers"):
                 players = {pair: await self.mathematics.player(context, pair, seed) for pair, seed in seeds.items()}
@@ -58,7 +59,8 @@ class TwinDealer(BoundDealer):
 
     async def _play(self, turn: int, players: Mapping[int, RunPlayer]) -> None:
         """Plays one turn. Only dealer X cannot compute the message from pair X to pair Y, so it gets that from dealer Y."""
-        me, step = self.transcript.me, CeremonyStep(kind="play", turn=turn)
+        me = self.transcript.me
+        step = CeremonyStep(kind="play", turn=turn)
         sent = {pair: player.send(turn) for pair, player in players.items()}
         says = tuple(digest for messages in sent.values() for digest in digests_of(messages, PAIRS))
         headers = await self._lockstep.offer(
@@ -75,7 +77,8 @@ class TwinDealer(BoundDealer):
     async def _parts(self, players: Mapping[int, RunPlayer]) -> list[bytes]:
         """Returns all pairs' parts, which include the members' boxes. Each dealer gets the one that it lacks from the next."""
         me = self.transcript.me
-        before, after = (me - 1) % len(PAIRS), (me + 1) % len(PAIRS)
+        before = (me - 1) % len(PAIRS)
+        after = (me + 1) % len(PAIRS)
         parts = {pair: await player.part() for pair, player in players.items()}
         headers = await self._lockstep.offer(_PARTS, tuple(map(sha256, parts.values())), {before: parts[before]})
         (digest,) = self._agreed(_PARTS, [header.says for header in headers])[me]

@@ -85,8 +85,10 @@ class NodePost:
         raise MeshUnavailable(f"{peer_id_text(dealer)} replaced {name} each time that it was read")
 
     async def _whole(self, dealer: PeerId, name: str, first: PostPiece) -> bytes:
-        offsets, window = deque(range(len(first.data), first.total_bytes, PIECE_BYTES)), self._windows[dealer]
-        pieces, asked = [first.data], deque[asyncio.Task[bytes]]()
+        offsets = deque(range(len(first.data), first.total_bytes, PIECE_BYTES))
+        window = self._windows[dealer]
+        pieces = [first.data]
+        asked = deque[asyncio.Task[bytes]]()
         try:
             while offsets or asked:
                 while offsets and len(asked) < window.size:

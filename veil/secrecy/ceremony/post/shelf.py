@@ -39,7 +39,8 @@ class PostShelf:
 
     def put(self, name: str, content: bytes, readers: Collection[PeerId] | None) -> None:
         """Posts ``content`` for ``readers``, or for every member if that is None. Raises StorageUnavailable."""
-        path, listed = self._path(name), sorted(readers or ())
+        path = self._path(name)
+        listed = sorted(readers or ())
         head = _HEAD.pack(_FORMAT, secrets.token_bytes(16), len(content), readers is None, len(listed))
         try:
             self.directory.mkdir(mode=0o700, exist_ok=True)

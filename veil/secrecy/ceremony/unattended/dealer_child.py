@@ -73,7 +73,10 @@ class NodePipes:
 
 
 async def _deal(order: DealerOrder, node: NodePipes) -> Dealt:
-    wanted, directory, out, cluster = order.plan, Path(order.directory), Path(order.out), ClusterId(order.cluster)
+    wanted = order.plan
+    directory = Path(order.directory)
+    out = Path(order.out)
+    cluster = ClusterId(order.cluster)
     plan = key_plan(wanted)
     entries = zip(order.reports, wanted.committee, strict=True)
     committee = Committee(tuple(read_report(report, cluster, PeerId(peer)) for report, peer in entries))

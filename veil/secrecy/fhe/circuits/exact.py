@@ -27,7 +27,8 @@ def choose(level: Numbers, *, noisy: bool = False) -> Numbers:
     fields = [tables.scores(level)]
     while len(fields[-1]) > 2:
         fields.append(tables.halved(fields[-1]))
-    coins, won = level.drawn(stages(len(level)), below=2), level.constant(WON)
+    coins = level.drawn(stages(len(level)), below=2)
+    won = level.constant(WON)
     for stage in reversed(range(1, len(fields))):
         to_left, _, _ = _losses(fields[stage], won, coins[stage : stage + 1])
         won = _passed_down(won, to_left.at_most(0, weight=WON))
@@ -49,7 +50,8 @@ def _losses(scores: Numbers, won: Numbers, coin: Numbers) -> tuple[Numbers, Numb
 
     ``won`` has WON for the pair, or the odd one, that wins all later stages.
     """
-    half, lost = len(scores) // 2, -won + WON
+    half = len(scores) // 2
+    lost = -won + WON
     behind = scores[:half] - scores[half : 2 * half] + coin
     return lost[:half] + behind, lost[:half] - behind + 1, lost[half:]
 
@@ -62,7 +64,8 @@ def top(level: Numbers, wanted: int, *, weight: int) -> Numbers:
     """
     best, shift = best_levels(level, wanted)
     before, count = _running_counts(best, wanted)
-    drawn, enough = level.drawn(1, below=SKIPPED_MAX + 1), wanted + SKIPPED_MAX
+    drawn = level.drawn(1, below=SKIPPED_MAX + 1)
+    enough = wanted + SKIPPED_MAX
     skipped = drawn - (count - drawn + SKIPPED_MAX).look_up(lambda value: np.maximum(enough - value, 0))
     given = (before - skipped + SKIPPED_MAX).look_up(lambda value: weight * np.clip(value - SKIPPED_MAX, 0, wanted))
     marks = joined((given[1:], level.constant(weight * wanted))) - given
@@ -71,7 +74,9 @@ def top(level: Numbers, wanted: int, *, weight: int) -> Numbers:
 
 def _running_counts(bits: Numbers, wanted: int) -> tuple[Numbers, Numbers]:
     """Returns how many bits are 1 before each place, and in all. From ``wanted`` + SKIPPED_MAX on, a count may be less."""
-    before, count, cuts = [], bits.constant(0), running_groups(len(bits), wanted)
+    before = []
+    count = bits.constant(0)
+    cuts = running_groups(len(bits), wanted)
     for place in range(len(bits)):
         before.append(count.capped(wanted + SKIPPED_MAX) if place in cuts else count)
         count = before[-1] + bits[place : place + 1]

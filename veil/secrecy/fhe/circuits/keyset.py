@@ -102,9 +102,15 @@ def specification(parameters: Parameters, security: SecurityBits) -> bytes:
 
     Ceremonies make keys by it, and dealers compare its digest. The bytes are those that Concrete's compiler writes.
     """
-    name, width = ("look_up", MESSAGE_BITS) if parameters == "plain" else ("look_up_bit", WIDE_BITS)
+    if parameters == "plain":
+        name = "look_up"
+        width: int = MESSAGE_BITS
+    else:
+        name = "look_up_bit"
+        width = WIDE_BITS
     variance = VARIANCES[security][DIMENSION]
-    inputs, outputs = _gate(INPUT_SECRET, MESSAGE_BITS, variance), _gate(output_secret(parameters), width, variance)
+    inputs = _gate(INPUT_SECRET, MESSAGE_BITS, variance)
+    outputs = _gate(output_secret(parameters), width, variance)
     foreign = {f"{side}_{what}_per_func": {name: [None]} for what in ("types", "shapes") for side in ("input", "output")}
     circuit = {"inputs": [inputs], "outputs": [outputs], "name": name}
     return json.dumps({"keyset": _keyset(parameters, security), "circuits": [circuit], "tfhers_specs": foreign}).encode()
@@ -120,9 +126,12 @@ def _keyset(parameters: Parameters, security: SecurityBits) -> dict[str, Any]:
 
     Each kind of look-up has two secrets: that of its outputs, and the one it switches to.
     """
-    secrets, bootstrap, switch = [], [], []
+    secrets = []
+    bootstrap = []
+    switch = []
     for kind, sizes in enumerate(look_ups(parameters, security)):
-        large, small = 2 * kind, 2 * kind + 1
+        large = 2 * kind
+        small = 2 * kind + 1
         for secret, dimension in ((large, DIMENSION), (small, sizes.dimension)):
             secrets.append({"id": secret, "params": {"lweDimension": dimension, **_WORDS, **_BINARY}})
         ring = {"glweDimension": sizes.polynomials, "polynomialSize": sizes.polynomial_size}

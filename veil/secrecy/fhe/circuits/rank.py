@@ -54,7 +54,8 @@ def _by_classes(scores: Numbers, finer: Numbers | None) -> list[Numbers]:
     if finer is not None:
         above = scores - tables.least(scores)
         return [least_finer(above, finer), tables.is_zero(above)]
-    classes, remaining = [], scores
+    classes = []
+    remaining = scores
     for place in range(RANK_MINIMA):
         above = remaining - tables.least(remaining)
         classes.append(tables.is_zero(above))

@@ -25,7 +25,8 @@ def _by_classes(scores: Sequence[int], finer: Sequence[int] | None) -> list[int]
     if finer is not None:
         best = min(zip(scores, finer, strict=True))
         return [int(pair == best) for pair in zip(scores, finer, strict=True)] + [int(score == best[0]) for score in scores]
-    bits, remaining = [], list(scores)
+    bits = []
+    remaining = list(scores)
     for _ in range(RANK_MINIMA):
         above = [value - min(remaining) for value in remaining]
         bits += [int(value == 0) for value in above]

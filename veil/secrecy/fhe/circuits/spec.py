@@ -109,10 +109,12 @@ def counted_apart(bits: int, *, cap: int, shifted: bool = False) -> list[int]:
 
     Each group costs a look-up, which cuts the count so far to ``cap``. A ``shifted`` count begins with up to 4.
     """
-    groups, carried = [], (INFEASIBLE_LEVEL - 1) * shifted
+    groups = []
+    carried = (INFEASIBLE_LEVEL - 1) * shifted
     while carried + bits > VALUES:
         groups.append(VALUES - 1 - carried)
-        bits, carried = bits - groups[-1], cap
+        bits = bits - groups[-1]
+        carried = cap
     return groups
 
 
@@ -224,7 +226,8 @@ def lookups(spec: CircuitSpec, parameters: Parameters = "plain", revision: Revis
 
 def _top_lookups(spec: CircuitSpec) -> int:
     """Counts the look-ups of a ``top`` before its outputs. Each output takes one more in both parameter sets."""
-    count, shifted = spec.candidates, spec.marks < spec.candidates
+    count = spec.candidates
+    shifted = spec.marks < spec.candidates
     marking = count + len(counted_apart(count, cap=1, shifted=shifted)) + 1
     if spec.exact:
         marking = 2 * count + len(running_groups(count, spec.marks)) + 3

@@ -42,6 +42,7 @@ def least(values: Numbers) -> Numbers:
 def halved(values: Numbers) -> Numbers:
     """Returns the lesser of each place in the first half and its partner in the second, followed by an odd last value."""
     half = len(values) // 2
-    left, right = values[:half], values[half : 2 * half]
+    left = values[:half]
+    right = values[half : 2 * half]
     smaller = right + (left - right).look_up(lambda value: np.minimum(value, 0), signed=True)
     return joined((smaller, values[2 * half :]))

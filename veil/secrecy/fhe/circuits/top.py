@@ -47,9 +47,11 @@ def _enough(bits: Numbers, wanted: int, *, weight: int) -> Numbers:
 
 def _count(bits: Numbers, *, cap: int, beside: Numbers | None = None) -> Numbers:
     """Returns how many bits are 1, plus the shift ``beside``. From ``cap`` on, the count may be too low. It is at most 16."""
-    total, start = beside, 0
+    total = beside
+    start = 0
     for size in counted_apart(len(bits), cap=cap, shifted=beside is not None):
-        total, start = _plus(total, bits[start : start + size]).capped(cap), start + size
+        total = _plus(total, bits[start : start + size]).capped(cap)
+        start = start + size
     return _plus(total, bits[start:])
 
 

@@ -60,7 +60,8 @@ def carry_bits(threshold: int, revision: Revision) -> int:
 
 def uniform_bound(subset: int) -> int:
     """Returns the bound on each term of one member's flood when ``subset`` members open."""
-    room, terms = HALF_WINDOW - OUTPUT_NOISE_MAX, UNIFORMS * subset
+    room = HALF_WINDOW - OUTPUT_NOISE_MAX
+    terms = UNIFORMS * subset
     tail = math.sqrt(2 * math.log(2) * (1 - WRONG_LOG2))  # a uniform value of -b..b is sub-Gaussian with variance b^2 / 3
     return max(room // terms, int(room / (tail * math.sqrt(terms / 3))))
 
@@ -83,7 +84,8 @@ def averaging(members: int, threshold: int) -> float:
     attacker may name another quorum to each. A subset with h honest members is averaged with weight 1/h, and needs all h to
     answer, so 1/h of that weight is each one's.
     """
-    largest, others = min(members, threshold + QUORUM_EXTRA_MAX), threshold - 1
+    largest = min(members, threshold + QUORUM_EXTRA_MAX)
+    others = threshold - 1
     honest = largest - others
     per_member = sum(
         math.comb(honest - 1, count - 1) * math.comb(others, threshold - count) / count**2
@@ -135,11 +137,17 @@ def _results_max(parameters: Parameters, members: int, threshold: int, bits_per_
     if parameters == "plain":
         nats = 0.5 * FISHER * bits_per_result * _weight(parameters, members, threshold, dealers)
         return int(NATS_MAX / nats)
-    low, high = 0, 1 << 40
+    low = 0
+    high = 1 << 40
     while low < high:
         middle = (low + high + 1) // 2
         sound = advantage(parameters, members, threshold, middle * bits_per_result, dealers) <= ADVANTAGE_MAX
-        low, high = (middle, high) if sound else (low, middle - 1)
+        if sound:
+            low = middle
+            high = high
+        else:
+            low = low
+            high = middle - 1
     return low
 
 

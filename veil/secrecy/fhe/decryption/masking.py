@@ -23,7 +23,8 @@ _CARRY_BYTES = 8
 
 def floods(seed: bytes, rows: Sequence[bytes], subset: Subset, revision: Revision = 1) -> list[int]:
     """Returns flood and carry for each row (its digest), for the member that has ``seed``."""
-    bound, dropped_bits = uniform_bound(len(subset)), 8 * _CARRY_BYTES - carry_bits(len(subset), revision)
+    bound = uniform_bound(len(subset))
+    dropped_bits = 8 * _CARRY_BYTES - carry_bits(len(subset), revision)
     common = hashlib.shake_256(b"veil/flood/2" + seed + _subset_bytes(subset))
     values = []
     for row in rows:

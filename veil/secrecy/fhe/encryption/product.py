@@ -73,7 +73,8 @@ class TableSelector:
         highest = (squared + np.uint64(1 << (SQUARE_SHIFTS[-1] - 1))).view(np.int64) >> SQUARE_SHIFTS[-1]
         square_digits = np.ascontiguousarray(_digits(highest, _SQUARE_DIGIT)[..., ::-1, :])
         masks = ring.sum_of_products(self._square_masks, square_digits) - (crossed << np.uint64(1))
-        constant, flat = words[:, 1].view(np.uint64), square_digits.view(np.uint64).reshape(len(square_digits), -1)
+        constant = words[:, 1].view(np.uint64)
+        flat = square_digits.view(np.uint64).reshape(len(square_digits), -1)
         ones = ring.times_ones(crossed)
         rows = []
         for shift in shifts:

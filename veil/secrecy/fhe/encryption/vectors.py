@@ -36,8 +36,11 @@ TELEMETRY_BITS = 32
 DEMAND_BITS = 48
 """This many bits of each coefficient of a demand's rows are sent: what is rounded off stays below their own noise."""
 
-_TELEMETRY, _DEMAND, _RESULT = 1, 2, 3
-_TELEMETRY_SHAPE, _DEMAND_SHAPE = (2, DIMENSION), (2, 2, DIMENSION)
+_TELEMETRY = 1
+_DEMAND = 2
+_RESULT = 3
+_TELEMETRY_SHAPE = (2, DIMENSION)
+_DEMAND_SHAPE = (2, 2, DIMENSION)
 
 _HEADER = struct.Struct(">4sBBHQ16s")
 _MAGIC = b"VLCT"

@@ -33,7 +33,8 @@ class ConcreteEngine:
                 call("construct_concrete_fft", transform, size)
 
     def to_fourier(self, sizes: LookUpSizes, rows: Rows, into: Rows, *, bits: int) -> None:
-        transform, ring = self._transforms[sizes.polynomial_size], (sizes.polynomials, sizes.polynomial_size)
+        transform = self._transforms[sizes.polynomial_size]
+        ring = (sizes.polynomials, sizes.polynomial_size)
         scratch = _scratch("bootstrap_key_convert_u64_to_fourier_scratch", transform)
         call(
             "bootstrap_key_convert_u64_to_fourier", rows, into, *sizes.bootstrap, *ring, bits, transform, scratch, scratch.nbytes
@@ -46,9 +47,11 @@ class ConcreteEngine:
         return switched
 
     def bootstrap(self, sizes: LookUpSizes, key: Rows, rows: Rows, table: Rows) -> Rows:
-        transform, ring = self._transforms[sizes.polynomial_size], (sizes.polynomials, sizes.polynomial_size)
+        transform = self._transforms[sizes.polynomial_size]
+        ring = (sizes.polynomials, sizes.polynomial_size)
         scratch = _scratch("bootstrap_lwe_ciphertext_u64_scratch", *ring, transform)
-        trivial, shape = np.concatenate((np.zeros(DIMENSION, dtype=np.uint64), table)), (*sizes.bootstrap, *ring, sizes.dimension)
+        trivial = np.concatenate((np.zeros(DIMENSION, dtype=np.uint64), table))
+        shape = (*sizes.bootstrap, *ring, sizes.dimension)
         results = np.empty((len(rows), DIMENSION + 1), dtype=np.uint64)
         for row, result in zip(rows, results, strict=True):
             call("bootstrap_lwe_ciphertext_u64", result, row, trivial, key, *shape, transform, scratch, scratch.nbytes)

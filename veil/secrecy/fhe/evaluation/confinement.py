@@ -44,12 +44,24 @@ ALLOWED = {
 RESTRICTED = {"mmap": (9, 222), "mprotect": (10, 226), "clone": (56, 220), "fcntl": (72, 25), "clone3": (435, 435)}
 """With these it may only map memory that is not executable, start threads, and copy its descriptors."""
 
-_THREAD, _NEW_USERS, _NEW_NETWORK = 0x10000, 0x10000000, 0x40000000
-_PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 22, 38, 2
+_THREAD = 0x10000
+_NEW_USERS = 0x10000000
+_NEW_NETWORK = 0x40000000
+_PR_SET_SECCOMP = 22
+_PR_SET_NO_NEW_PRIVS = 38
+_MODE_FILTER = 2
 _CAPABILITY_VERSION = 0x20080522
-_LOAD, _IF_EQUAL, _IF_SET, _RETURN = 0x20, 0x15, 0x45, 0x06
-_NUMBER, _ARCHITECTURE, _FIRST, _SECOND, _THIRD = 0, 4, 16, 24, 32
-_ALLOW, _FAIL = 0x7FFF0000, 0x50000
+_LOAD = 0x20
+_IF_EQUAL = 0x15
+_IF_SET = 0x45
+_RETURN = 0x06
+_NUMBER = 0
+_ARCHITECTURE = 4
+_FIRST = 16
+_SECOND = 24
+_THIRD = 32
+_ALLOW = 0x7FFF0000
+_FAIL = 0x50000
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -93,7 +105,8 @@ def _rules(machine: str) -> list[tuple[int, int, int, int]]:
     """Returns the filter in classic BPF: an operation, how many rules to skip if it holds and if not, and its operand."""
     column = list(_MACHINES).index(machine)
     number_of = {name: numbers[column] for name, numbers in (ALLOWED | RESTRICTED).items()}
-    allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _FAIL | errno.EPERM)
+    allow = (_RETURN, 0, 0, _ALLOW)
+    refuse = (_RETURN, 0, 0, _FAIL | errno.EPERM)
     return [
         *((_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 1, 0, _MACHINES[machine]), refuse, (_LOAD, 0, 0, _NUMBER)),
         *(rule for name in ALLOWED for rule in ((_IF_EQUAL, 0, 1, number_of[name]), allow)),

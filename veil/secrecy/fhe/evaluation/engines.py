@@ -50,7 +50,8 @@ def load_engines(choice: EngineChoice = "kernel") -> Engines:
         return Engines(
             reference=ConcreteEngine(), description=f"Concrete evaluates; `{installed.INSTALL}` adds the faster kernel"
         )
-    kernel, kernel_clause = KernelEngine(build.library_path(instructions)), f"the kernel for {instructions.name} evaluates"
+    kernel = KernelEngine(build.library_path(instructions))
+    kernel_clause = f"the kernel for {instructions.name} evaluates"
     if not installed.concrete_exists():
         return Engines(reference=kernel, description=kernel_clause)
     return Engines(reference=ConcreteEngine(), fast=kernel, description=f"{kernel_clause}, and Concrete checks it")

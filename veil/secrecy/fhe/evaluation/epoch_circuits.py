@@ -25,7 +25,8 @@ class EpochCircuits:
     """Runs this release's circuits under an epoch's keys. The other arguments are for :class:`EvaluationKeys`."""
 
     def __init__(self, material: EpochMaterial, engines: Engines, *, files: Iterable[BinaryIO] = (), threads: int = 0) -> None:
-        public, encoding = PublicKey.from_bytes(material.public_key), parse_encoding(material.encoding)
+        public = PublicKey.from_bytes(material.public_key)
+        encoding = parse_encoding(material.encoding)
         self._revision = encoding.revision
         self._key = public.name
         self._parameters = material.parameters

@@ -154,7 +154,8 @@ class EvalChild:
             raise FheUnavailable(await self._death(), hint="see the node's log") from error
 
     async def _exchange(self, parts: Parts) -> tuple[EvaldAnswer, list[bytes]]:
-        requests, responses = self._process.stdin, self._process.stdout
+        requests = self._process.stdin
+        responses = self._process.stdout
         assert requests is not None
         assert responses is not None
         for piece in frames.pieces(parts):

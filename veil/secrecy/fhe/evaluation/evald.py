@@ -87,7 +87,8 @@ def main() -> int:
         if setup is None:
             return 0
         material = EpochMaterial.from_bytes(setup[0])
-        evaluations, first = make_circuits(material), material.circuits[0].name
+        evaluations = make_circuits(material)
+        first = material.circuits[0].name
         demand, *telemetry = frames.unpack(material.known_input)
         del setup, material  # before the first evaluation unpacks the keys: else they would be here several times
         result, wall_s = evaluations.evaluate(first, demand, telemetry)

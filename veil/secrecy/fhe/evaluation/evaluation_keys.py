@@ -83,7 +83,8 @@ class EvaluationKeys:
         if np.array_equal(reference.look_up(rows[sample : sample + 1], entries, wide=wide)[0], results[sample]):
             return results
         log.error("%s: check this machine's memory, and report this", TAKEN_OVER)
-        self._fast, self.description = None, TAKEN_OVER
+        self._fast = None
+        self.description = TAKEN_OVER
         return reference.look_up(rows, entries, wide=wide)
 
     def release_reference(self) -> None:

@@ -135,7 +135,8 @@ class ChildEvaluator:
         if self._rest is not None:
             self._rest.cancel()
         await self._waiting.close()
-        child, self._child = self._child, None
+        child = self._child
+        self._child = None
         if child is not None:
             await child.kill()
 
@@ -214,7 +215,8 @@ class ChildEvaluator:
                 continue
             if child.known_answer_digest in self._known_answers:
                 log.info("evaluator %d of epoch %d is ready: %s", child.pid, self.epoch, child.engine)
-                self._child, self._engine = child, engine
+                self._child = child
+                self._engine = engine
                 return child
             await child.kill()
             log.warning("the known answer of epoch %d is wrong when %s", self.epoch, child.engine)

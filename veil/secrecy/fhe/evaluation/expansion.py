@@ -22,13 +22,15 @@ def keyswitch_key(sizes: LookUpSizes, payload: bytes) -> Rows:
     count = DIMENSION * sizes.switch[0]
     rows = np.empty((count, sizes.dimension + 1), dtype=np.uint64)
     for span, masks, bodies in _ciphertexts(payload, count, mask_words=sizes.dimension, body_words=1, together=1):
-        rows[span, :-1], rows[span, -1:] = masks, bodies
+        rows[span, :-1] = masks
+        rows[span, -1:] = bodies
     return rows
 
 
 def fourier_key(sizes: LookUpSizes, payload: bytes, engine: Engine) -> Rows:
     """Returns a bootstrapping key as ``engine`` reads it, in words. Raises CiphertextInvalid for a key of the wrong size."""
-    per_bit, size = sizes.bootstrap[0] * (sizes.polynomials + 1), sizes.polynomial_size
+    per_bit = sizes.bootstrap[0] * (sizes.polynomials + 1)
+    size = sizes.polynomial_size
     total = sizes.dimension * per_bit
     fourier = aligned(8 * total * (DIMENSION + size)).reshape(total, -1)
     for span, masks, bodies in _ciphertexts(payload, total, mask_words=DIMENSION, body_words=size, together=per_bit):

@@ -26,7 +26,8 @@ Ordinary look-ups then get one step of radix 2 and transforms of radix 8, and wi
 on that.
 """
 
-FAST_NS, SLOW_NS = 5_000_000, 20_000_000
+FAST_NS = 5_000_000
+SLOW_NS = 20_000_000
 
 _Clock = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.POINTER(ctypes.c_int64))
 _SineAndCosine = ctypes.CFUNCTYPE(None, ctypes.c_double, ctypes.POINTER(ctypes.c_double), ctypes.POINTER(ctypes.c_double))
@@ -97,7 +98,8 @@ def _pointers(library: str, target: int) -> Iterator[int]:
 
 def _write(pointer: int, target: int) -> None:
     """Stores a pointer, after making its page writable."""
-    page, size = ctypes.c_void_p(pointer - pointer % mmap.PAGESIZE), ctypes.c_size_t(mmap.PAGESIZE)
+    page = ctypes.c_void_p(pointer - pointer % mmap.PAGESIZE)
+    size = ctypes.c_size_t(mmap.PAGESIZE)
     if ctypes.CDLL(None, use_errno=True).mprotect(page, size, mmap.PROT_READ | mmap.PROT_WRITE) != 0:
         raise OSError(ctypes.get_errno(), "mprotect of a pointer in Concrete's library")
     ctypes.c_uint64.from_address(pointer).value = target

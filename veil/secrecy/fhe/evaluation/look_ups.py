@@ -39,7 +39,8 @@ class EngineLookUps:
         if rows.shape[1:] != (DIMENSION + 1,):
             raise CiphertextInvalid(f"ciphertext rows of shape {rows.shape}", hint="check the epoch's public key")
         keys = self.keys[wide]
-        sizes, table = keys.sizes, polynomial(entries, keys.sizes.polynomial_size)
+        sizes = keys.sizes
+        table = polynomial(entries, keys.sizes.polynomial_size)
 
         def look_up_part(part: Rows) -> Rows:
             switched = self._engine.switch(sizes, keys.switch.words, self._for_rounding(part, sizes.switched_bits))

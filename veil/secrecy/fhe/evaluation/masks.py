@@ -29,7 +29,8 @@ def masks_of(seed: bytes, count: int, *, mask_words: int, together: int) -> Iter
     step = together * max(1, PIECE_WORDS // (together * mask_words))
     cipher = Cipher(algorithms.AES(seed[:SEED_BYTES]), modes.ECB()).encryptor()  # noqa: S305 (of counters)
     blocks = np.arange(8 * step * mask_words // _BLOCK_BYTES + 2, dtype="<u8")
-    counters, stream = np.zeros((len(blocks), 2), dtype="<u8"), bytearray(_BLOCK_BYTES * (len(blocks) + 1))
+    counters = np.zeros((len(blocks), 2), dtype="<u8")
+    stream = bytearray(_BLOCK_BYTES * (len(blocks) + 1))
     for start in range(0, count, step):
         stop = min(start + step, count)
         first, offset = divmod(_SKIPPED_BYTES + 8 * start * mask_words, _BLOCK_BYTES)

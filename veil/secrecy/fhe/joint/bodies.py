@@ -47,7 +47,8 @@ def bodies(terms: RunTerms, shared: SharedSecrets, draws: Draws) -> Iterator[rin
 
 def _public_key(terms: RunTerms, shared: SharedSecrets, errors: ring.Polynomial, draws: Draws) -> ring.Polynomial:
     """Returns b, then the encryptions of (2 s - u)^2 = 4 s^2 - 4 u s + u^2, u being the polynomial of ones."""
-    secret, deviation = shared.bits[terms.layout.inputs], terms.layout.deviation
+    secret = shared.bits[terms.layout.inputs]
+    deviation = terms.layout.deviation
     blank = PublicKey(terms.epoch, deviation, terms.mask_seed(0), np.zeros_like(secret))
     key_bodies = ring.word_products(ring.word_spectra(secret[None]), np.stack([blank.a, *blank.square_masks])[:, None])
     square = np.uint64(4) * (shared.square - ring.times_ones(secret))
@@ -65,8 +66,10 @@ def _bootstrapping(
 
     Each bit and level has a row with -bit * polynomial for each polynomial of the secret, and a last row with the bit.
     """
-    bits, secret = shared.bits[key.of], shared.bits[key.under].reshape(key.polynomials, -1)
-    factors, rows = ring.word_spectra(secret), key.levels * (key.polynomials + 1)
+    bits = shared.bits[key.of]
+    secret = shared.bits[key.under].reshape(key.polynomials, -1)
+    factors = ring.word_spectra(secret)
+    rows = key.levels * (key.polynomials + 1)
     for span, masks in masks_of(seed, len(bits) * rows, mask_words=secret.size, together=rows):
         bit_span = slice(span.start // rows, span.stop // rows)
         messages = np.zeros((len(masks) // rows, key.polynomials + 1, secret.shape[1]), np.uint64)

@@ -45,7 +45,8 @@ def part_of(terms: RunTerms, shared: SharedSecrets, draws: Draws) -> bytes:
 
 def add_up(terms: RunTerms, parts: Iterable[bytes]) -> JointKeys:
     """Returns the keys, given each dealer's part in order. Raises CiphertextInvalid for too few parts, or one of another size."""
-    total, boxes = np.zeros(sum(terms.body_words), "<u8"), []
+    total = np.zeros(sum(terms.body_words), "<u8")
+    boxes = []
     for part in parts:
         if len(part) != terms.part_bytes:
             raise CiphertextInvalid(f"a dealer's part of {len(part)} bytes, not {terms.part_bytes}")

@@ -68,7 +68,8 @@ class DealerRun:
         try:
             self._sent = self._exchange.send({sender: message for sender, message in messages.items() if message})
         except StopIteration as end:
-            self._sent, self._shared = {}, end.value
+            self._sent = {}
+            self._shared = end.value
 
     def part(self) -> bytes:
         """Returns what this dealer publishes after the last step."""
@@ -81,7 +82,8 @@ class DealerRun:
         The seeds of pairs are public. They hide honest members' partials from each other, and only one dealer counts as honest.
         """
         assert self._shared is not None
-        member, all_members = self.dealer + 1, range(1, self.terms.dealers + 1)
+        member = self.dealer + 1
+        all_members = range(1, self.terms.dealers + 1)
         inverse = pow(weight(member, all_members), -1, FIELD)
         return KeyShare(
             key=PublicKey.from_bytes(public_key).name,
@@ -128,7 +130,8 @@ def _connect(terms: RunTerms, dealer: int, draws: Draws) -> Exchange[DealerLinks
     def name(chooser: int, holder: int) -> bytes:
         return derived(terms.context, b"transfers %d %d" % (chooser, holder))
 
-    bits, others = draws.bits(terms.bits), [other for other in range(terms.dealers) if other != dealer]
+    bits = draws.bits(terms.bits)
+    others = [other for other in range(terms.dealers) if other != dealer]
     choosing = {other: TransferChooser(name(dealer, other), draws, bits) for other in others}
     points = yield {other: choosing[other].point for other in others}
     holding = {other: TransferHolder(name(other, dealer), draws, terms.bits, points[other]) for other in others}

@@ -89,7 +89,8 @@ class TransferHolder:
 
     def pads(self, purpose: bytes, places: slice, size_bytes: int) -> tuple[bytes, bytes]:
         """Returns the pads that a 0 selects at ``places``, and those that a 1 selects."""
-        name, rows = derived(self._name, purpose), self._rows[places]
+        name = derived(self._name, purpose)
+        rows = self._rows[places]
         return _pads(name, rows, size_bytes), _pads(name, rows ^ np.packbits(self._secret), size_bytes)
 
 

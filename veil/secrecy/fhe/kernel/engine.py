@@ -34,7 +34,8 @@ class KernelEngine:
         native.call(self._library, "veil_transform_key", into, rows, bits, _is_wide(sizes))
 
     def switch(self, sizes: LookUpSizes, key: Rows, rows: Rows) -> Rows:
-        (levels, bits), columns = sizes.switch, sizes.dimension + 1
+        (levels, bits) = sizes.switch
+        columns = sizes.dimension + 1
         assert sizes.switch in _SWITCHES
         assert (key.size, rows.shape[1]) == (DIMENSION * levels * columns, DIMENSION + 1)
         switched = np.empty((len(rows), columns), dtype=np.uint64)
@@ -42,7 +43,8 @@ class KernelEngine:
         return switched
 
     def bootstrap(self, sizes: LookUpSizes, key: Rows, rows: Rows, table: Rows) -> Rows:
-        size, steps = sizes.polynomial_size, sizes.dimension
+        size = sizes.polynomial_size
+        steps = sizes.dimension
         assert (key.size, rows.shape[1]) == (steps * _piece_words(sizes), steps + 1)
         powers = _highest_bits(rows, sizes.rotated_bits)
         accumulators = _accumulators(sizes, table, powers[:, -1])
@@ -81,6 +83,7 @@ def _accumulators(sizes: LookUpSizes, table: Rows, powers: Rows) -> Rows:
 
 def _first_coefficients(accumulators: Rows) -> Rows:
     """Returns the LWE ciphertext of each accumulator's coefficient 0 (sample extraction)."""
-    masks, bodies = accumulators[:, :-1], accumulators[:, -1]
+    masks = accumulators[:, :-1]
+    bodies = accumulators[:, -1]
     reversed_masks = np.concatenate((masks[..., :1], -masks[..., :0:-1]), axis=2)
     return np.concatenate((reversed_masks.reshape(len(accumulators), DIMENSION), bodies[:, :1]), axis=1)

@@ -45,7 +45,8 @@ def _random_bits(count: int) -> npt.NDArray[np.int64]:
 
 def _seeded_key(key: dict[str, Any], secret_keys: SecretKeys, size_bytes: int) -> bytes:
     """Returns a key as it travels: the seed of its masks, then its bodies."""
-    params, seed = key["params"], secrets.token_bytes(SEED_BYTES)
+    params = key["params"]
+    seed = secrets.token_bytes(SEED_BYTES)
     bodies = np.empty((size_bytes - SEED_BYTES) // 8, dtype="<u8")
     common = (bodies, secret_keys[key["inputId"]], secret_keys[key["outputId"]], params["inputLweDimension"])
     drawing = (params["levelCount"], params["baseLog"], _Seed.from_buffer_copy(seed), ctypes.c_double(params["variance"]))

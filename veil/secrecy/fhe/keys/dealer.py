@@ -58,7 +58,8 @@ async def _deal_into(answer: list[bytes], request: Sequence[bytes]) -> None:
 async def deal(plan: bytes, encoding: bytes, keys: Sequence[bytes]) -> list[bytes]:
     """Returns the epoch's material, then each member's share, sealed to its key. Raises FheUnavailable, DeadlineExceeded."""
     dealt = await answer_of("veil.secrecy.fhe.keys.ceremony_child", [plan, encoding], deadline_s=KEYS_DEADLINE_S)
-    material, shares = EpochMaterial.from_bytes(dealt[0]), [Secret(share) for share in dealt[1:]]
+    material = EpochMaterial.from_bytes(dealt[0])
+    shares = [Secret(share) for share in dealt[1:]]
     known, result = await known_answer.known_answer(material)
     _prove(material, shares, result)
     material = dataclasses.replace(material, classes=(known,))

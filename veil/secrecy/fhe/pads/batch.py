@@ -37,7 +37,9 @@ from veil.secrecy.fhe.pads.proof import SEED_BYTES, PadProof, is_sound, prove
 _HEADER = struct.Struct(">4sBxHQ16s")
 _MAGIC = b"VLPB"
 
-_R_BITS, _ERROR_BITS, _TABLE_BITS = 32, 48, 8
+_R_BITS = 32
+_ERROR_BITS = 48
+_TABLE_BITS = 8
 """Each coefficient of an answer has this many bits, and is signed except in tables."""
 
 _ROW = (ROWS, vectors.DIMENSION)

@@ -81,7 +81,8 @@ class Narrow:
 
         f is the density of a blind, and g that of a blind moved by what it hides.
         """
-        moved = least = 0.0
+        moved = 0.0
+        least = 0.0
         parts = zip(_parts(answers), _parts(hidden), self._bounds.deviations, self._bounds.lengths, strict=True)
         for answer, secret, deviation, length in parts:
             own = secret.astype(np.float64).ravel() / deviation

@@ -21,7 +21,9 @@ R_SUM = PADS
 ERROR_SUM = 1 << 23
 """Sums of the pads' errors stay below this: twenty of their standard deviations."""
 
-R_LOG2, MASK_ERROR_LOG2, BODY_ERROR_LOG2 = 27, 42, 47
+R_LOG2 = 27
+MASK_ERROR_LOG2 = 42
+BODY_ERROR_LOG2 = 47
 """The proof's own factors and errors are uniform between -2^n and 2^n - 1: wide enough to hide those sums in one of three tries,
 narrow enough for the noise that a pad may have by its proof. An error of the body is noise once, one of the mask 2^10 times."""
 

@@ -86,7 +86,8 @@ def _small_sums(chosen: npt.NDArray[np.float64], numbers: ring.Small) -> ring.Sm
 
 def _pad_sums(chosen: npt.NDArray[np.float64], pads: ring.Polynomial) -> ring.Polynomial:
     """Returns ``chosen`` times ``pads`` modulo 2^64, for words of PAD_BITS, in two limbs."""
-    low, limb = 64 - PAD_BITS, np.uint64((1 << _PAD_LIMB_BITS) - 1)
+    low = 64 - PAD_BITS
+    limb = np.uint64((1 << _PAD_LIMB_BITS) - 1)
     total = np.zeros((ROWS, *pads.shape[1:]), dtype=np.uint64)
     for shift in (np.uint64(low), np.uint64(low + _PAD_LIMB_BITS)):
         total += _small_sums(chosen, ((pads >> shift) & limb).view(np.int64)).view(np.uint64) << shift

@@ -99,7 +99,8 @@ def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
     """
     if live["spec"].get("claimsEndWithReplica") or not spec.get("claimsEndWithReplica"):
         return []
-    namespace, uid = live["metadata"]["namespace"], UUID(live["metadata"]["uid"]).bytes
+    namespace = live["metadata"]["namespace"]
+    uid = UUID(live["metadata"]["uid"]).bytes
     spared = []
     for claim in store.list(KIND, namespace):
         origin = None if is_terminating(claim) else origin_of(claim, ENDS_WITH)

@@ -94,7 +94,8 @@ class Undeleting:
 
     async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
         with suppress(Forbidden):
-            size, old_size = size_of(claim["spec"]), size_of((await self._rebuild_claim(deleted, None))["spec"])
+            size = size_of(claim["spec"])
+            old_size = size_of((await self._rebuild_claim(deleted, None))["spec"])
             if parse_bytes(size) < parse_bytes(old_size):
                 remark(f"the deleted claim had {old_size}, and this one has {size}: raise its size, or its pods may be evicted")
 
@@ -110,7 +111,8 @@ class Undeleting:
                 f"this node cannot read the size of the claim {deleted.name}",
                 hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
             )
-        labels, key = dict(envelope.labels), self._projection.names.key(namespace_of(envelope.object_id))
+        labels = dict(envelope.labels)
+        key = self._projection.names.key(namespace_of(envelope.object_id))
         if key is not None and envelope.steering.sealed_name:
             with suppress(Unavailable, Untrusted):  # the data matters more than its labels
                 labels |= (await self._contents.name(envelope, key)).labels

@@ -56,7 +56,8 @@ def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
 
     That includes a workload whose template this node cannot read, if it has data on the claim's node.
     """
-    name, place = claim["metadata"]["name"], place_of_claim(claim)
+    name = claim["metadata"]["name"]
+    place = place_of_claim(claim)
     for workload in store.list("Workload", claim["metadata"]["namespace"]):
         may_use = "template" in withheld_from(workload) and any(same_place(place, other) for other in places_of(workload))
         if may_use or _mount_address(workload, claim) or name in named_claims(workload["spec"].get("template") or {}):
@@ -78,7 +79,8 @@ def _mount_address(workload: Obj, claim: Obj) -> ClaimAddress | None:
     A StatefulSet from before 0.8.0 that is not converted yet mounts only the claims that name its own directories. No StatefulSet
     mounts a claim that awaits the retention policy of a deleted StatefulSet of the same name.
     """
-    address, ends_with = as_own(workload, claim["metadata"]["name"]), origin_of(claim, ENDS_WITH)
+    address = as_own(workload, claim["metadata"]["name"])
+    ends_with = origin_of(claim, ENDS_WITH)
     if address is None or (ends_with is not None and ends_with[1] == len(address.volume) and ends_with[0] != address.uid):
         return None
     return address if goes_by_claims(workload) or address_of(claim) == address else None

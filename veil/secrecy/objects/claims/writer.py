@@ -120,7 +120,8 @@ class ClaimWriter:
         return spared
 
     def _with_claims(self, wanted: Admitted, live: Obj | None) -> Admitted:
-        parts, steering = wanted.parts, wanted.parts.steering
+        parts = wanted.parts
+        steering = wanted.parts.steering
         is_empty_again = live is None and parts.kind == KIND and not steering.place(0) and not steering.restoring
         if is_empty_again and deleted_claim(self._projection, parts.namespace, parts.name):
             steering = structs.replace(steering, origin=None)  # the StatefulSet's own directory may have the old files
@@ -141,7 +142,8 @@ class ClaimWriter:
         A node before 0.8.0 does not wait for held data. So while the cluster may have such a node, no node gets a replica that
         has to wait.
         """
-        places, waiting = places_for(workload, self._store, self.finds_claims), self._blocked_replicas(workload)
+        places = places_for(workload, self._store, self.finds_claims)
+        waiting = self._blocked_replicas(workload)
         if not waiting or all(self.finds_claims(place_of(peer)) for peer in self._projection.members()):
             return places
         by_replica = dict(enumerate(places or ())) | dict.fromkeys(waiting, APART)
@@ -149,7 +151,8 @@ class ClaimWriter:
 
     def _blocked_replicas(self, workload: Obj) -> set[int]:
         """Returns the replicas of a StatefulSet that have to wait for the data of a deleted claim."""
-        namespace, waiting = workload["metadata"]["namespace"], set[int]()
+        namespace = workload["metadata"]["namespace"]
+        waiting = set[int]()
         for volume in own_volumes(workload) if goes_by_claims(workload) and self._projection.deleted() else ():
             for replica in range(workload["spec"]["replicas"]):
                 name = own_address(workload, volume, replica).claim
@@ -241,7 +244,8 @@ class ClaimWriter:
 
     def _has_claims(self, workload: Obj) -> bool:
         """True if each replica with data has a claim, as far as a node can tell that cannot read the template."""
-        uid, claims = UUID(workload["metadata"]["uid"]).bytes, self._store.list(KIND, workload["metadata"]["namespace"])
+        uid = UUID(workload["metadata"]["uid"]).bytes
+        claims = self._store.list(KIND, workload["metadata"]["namespace"])
         with_claims = {address.replica for claim in claims if (address := address_of(claim)).uid == uid}
         return all(replica in with_claims for replica, place in enumerate(places_of(workload)) if place)
 

@@ -14,7 +14,8 @@ from veil.model.manifest.kubernetes.once import is_once
 from veil.model.manifest.withheld import WITHHELD
 from veil.model.wire.steering import DELETION_GRACE_MAX_S, Steering
 
-ORPHAN, FOREGROUND = CASCADES = ("orphan", "foregroundDeletion")
+CASCADES = ("orphan", "foregroundDeletion")
+ORPHAN, FOREGROUND = CASCADES
 """The acting home node removes these when it has released, or deleted, the object's dependents."""
 
 UNREAD = WITHHELD
@@ -46,7 +47,8 @@ def is_waiting(obj: Obj) -> bool:
 
 def deletion_grace_s(pod: Obj, asked_s: int | None) -> int:
     """Returns how long the containers of a deleted Pod with ``once`` get to stop. A further deletion can only shorten that."""
-    metadata, own_s = metadata_of(pod), pod["spec"]["template"].get("terminationGracePeriodSeconds")
+    metadata = metadata_of(pod)
+    own_s = pod["spec"]["template"].get("terminationGracePeriodSeconds")
     limit_s = metadata.get("deletionGracePeriodSeconds", 0) if "deletionTimestamp" in metadata else DELETION_GRACE_MAX_S
     if asked_s is None:
         asked_s = own_s if isinstance(own_s, int) and "deletionTimestamp" not in metadata else limit_s

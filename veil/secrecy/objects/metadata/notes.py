@@ -50,7 +50,8 @@ class _NotesMark(msgspec.Struct, frozen=True, omit_defaults=True):
 def notes_of(obj: Obj) -> ObjectNotes:
     """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
     metadata = obj["metadata"]
-    entries, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
+    entries = metadata.get("ownerReferences")
+    annotations = metadata.get("annotations") or {}
     references = [reference for reference in entries if isinstance(reference, dict)] if isinstance(entries, list) else []
     return ObjectNotes(
         annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},

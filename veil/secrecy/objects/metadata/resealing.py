@@ -42,13 +42,16 @@ class NotesResealing:
 
     async def sync(self) -> None:
         """Checks once each object for which this node is a home node. The next call tries again what has failed."""
-        cached, self._readers = self._readers, {}
+        cached = self._readers
+        self._readers = {}
         for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
-            envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes
+            envelope = envelope_of(row)
+            homes = self._projection.namespace(namespace_of(row.object_id)).homes
             if envelope is None or not (digest := Digest(envelope.steering.notes)) or self._peer not in homes:
                 continue
             try:
-                readers = self._readers[digest] = cached.get(digest) or await self._contents.readers(envelope, digest)
+                readers = cached.get(digest) or await self._contents.readers(envelope, digest)
+                self._readers[digest] = readers
                 if not readers.issuperset(homes) and self._acting.among(home for home in homes if home in readers) == self._peer:
                     await self._seal(envelope)
             except VeilError as error:

@@ -89,7 +89,8 @@ class Sharing:
         """
         if notes is None:
             return NotedEnvelope(envelope)
-        steering, before = envelope.steering, notes_of(live) if live else ObjectNotes()
+        steering = envelope.steering
+        before = notes_of(live) if live else ObjectNotes()
         affects_deletion = (client_finalizers(notes.finalizers), notes.references) != (
             client_finalizers(before.finalizers),
             before.references,
@@ -152,7 +153,8 @@ class Sharing:
 
     def mark_deleted(self, envelope: Envelope, obj: Obj, cascade: str, grace_s: int | None = None) -> Envelope | None:
         """Returns the envelope of an object whose deletion has to wait; None if the registry can delete it now."""
-        steering, now_s = envelope.steering, int(SystemClock().now_s())
+        steering = envelope.steering
+        now_s = int(SystemClock().now_s())
         must_wait = steering.held or awaits_node(obj, steering, self._store, now_s)
         if is_once(obj) and (grace_s is not None or not steering.deleted_at):
             envelope = with_steering(envelope, grace=deletion_grace_s(obj, grace_s))

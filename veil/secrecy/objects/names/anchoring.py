@@ -85,7 +85,9 @@ class KeyAnchoring:
     async def seal_to_homes(self, live: Obj) -> Obj:
         """Seals a Namespace's key again unless all its home nodes can open it, and returns the Namespace."""
         namespace = namespace_id(live["metadata"]["name"])
-        space, key, homes = self._names.namespace_envelope(namespace), self._names.key(namespace), self._homes(namespace)
+        space = self._names.namespace_envelope(namespace)
+        key = self._names.key(namespace)
+        homes = self._homes(namespace)
         if space is None or key is None or not homes.peers or not self._access.is_own(self._peer, namespace):
             return live
         state = space.steering.sealed_key, homes

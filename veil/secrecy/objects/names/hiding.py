@@ -29,7 +29,9 @@ from veil.secrecy.objects.names.sealed_name import UNREAD_LABELS, open_name, pub
 from veil.secrecy.objects.sealing import Homes
 from veil.secrecy.objects.split import ObjectParts
 
-NAMES, HIDDEN, PUBLIC = "names", "Hidden", "Public"
+NAMES = "names"
+HIDDEN = "Hidden"
+PUBLIC = "Public"
 """The field of a Namespace's spec, and its values."""
 
 
@@ -87,16 +89,16 @@ class Hiding:
         """
         requested_mode = spec.get(NAMES)
         if (space := self._projection.names.namespace_envelope(namespace_id(namespace))) is not None:
-            hides, reason = bool(space.name_key), "cannot be changed"
+            hides = bool(space.name_key)
+            reason = "cannot be changed"
             hint = "create another namespace, and move the objects there: see docs/how-to/hide-names.md"
         elif held := self._held_claims(namespace):
-            hides, reason = (
-                bool(held[0].steering.sealed_name),
-                "has to stay as it was while nodes hold the namespace's deleted claims",
-            )
+            hides = bool(held[0].steering.sealed_name)
+            reason = "has to stay as it was while nodes hold the namespace's deleted claims"
             hint = "choose another name for the namespace, or wait until their data has expired"
         elif not HIDDEN_NAMES.is_in(least_version_in(self._projection.policy())):
-            hides, reason = False, f"the cluster allows nodes before {HIDDEN_NAMES.version}, which know no hidden names"
+            hides = False
+            reason = f"the cluster allows nodes before {HIDDEN_NAMES.version}, which know no hidden names"
             hint = (
                 f"ask an administrator to run `veil policy set --least-version {HIDDEN_NAMES.version}` once all nodes are updated"
             )
@@ -137,7 +139,8 @@ class Hiding:
 
     def _held_claims(self, namespace: str) -> list[Envelope]:
         """Returns the held claims of a deleted namespace of this operator, the last deleted first."""
-        projection, own_claims = self._projection, []
+        projection = self._projection
+        own_claims = []
         for claim in sorted(deleted_claims(projection), key=lambda claim: -claim.at_s):
             if claim.is_held and claim.envelope.namespace == namespace:
                 owner = Address(projection.deleted()[KINDS[CLAIM], claim.envelope.object_id].namespace_owner)
@@ -160,7 +163,9 @@ class Hiding:
         self, envelope: Envelope, name: str, key: NameKey | None, *, before: Envelope | None, live: Obj | None, homes: Homes
     ) -> HiddenEnvelope:
         """Takes the labels out of the envelope of the object ``name``, which follows ``before``. Raises MeshUnavailable."""
-        kind, labels, contents = envelope.kind, envelope.labels, list[bytes]()
+        kind = envelope.kind
+        labels = envelope.labels
+        contents = list[bytes]()
         if before is not None:
             envelope = with_steering(envelope, sealed_name=before.steering.sealed_name, sealed_key=before.steering.sealed_key)
             envelope = structs.replace(envelope, name_key=before.name_key)

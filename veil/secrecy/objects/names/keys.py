@@ -71,7 +71,8 @@ class NameKeys:
             return
         namespaces = (namespace_of(row.object_id) for row in self._projection.objects(KINDS["Namespace"]))
         hidden_namespaces = filter(self._names.fingerprint, namespaces)
-        previously_wanted, self._rights_as_of = self._wanted, revision
+        previously_wanted = self._wanted
+        self._rights_as_of = revision
         self._wanted = {namespace for namespace in hidden_namespaces if self._access.knows_names(self._mesh.peer_id, namespace)}
         for namespace in previously_wanted | self._wanted:
             self._update_book(namespace)
@@ -107,7 +108,8 @@ class NameKeys:
         if (tip := self._projection.tip()) is None:
             return
         for kept in list(self._files.kept.values()):
-            space, life = self._names.namespace_envelope(kept.namespace), self._projection.life(kept.namespace).name
+            space = self._names.namespace_envelope(kept.namespace)
+            life = self._projection.life(kept.namespace).name
             if space is not None and self._names.key(kept.namespace) == kept.key:
                 self._files.put(replace(kept, life=life, copies=kept.copies | {space.steering.sealed_key}, unused_since_s=None))
             elif kept.unused_since_s is None:
@@ -165,7 +167,8 @@ class NameKeys:
         """
         if (key := self._names.key(namespace)) is not None:
             return key
-        space, life = self._names.namespace_envelope(namespace), self._projection.life(namespace).name
+        space = self._names.namespace_envelope(namespace)
+        life = self._projection.life(namespace).name
         if space is None or namespace not in self._wanted:
             raise Forbidden(
                 f"this node's operator may not write in the namespace {space.name if space else namespace.hex()}",
@@ -185,12 +188,14 @@ class NameKeys:
 
     async def _ask_others(self, space: Envelope) -> NameKey:
         """Asks the nodes that may have the key, also former home nodes. Raises MeshUnavailable, NotFound."""
-        namespace, members = namespace_of(space.object_id), self._projection.members()
+        namespace = namespace_of(space.object_id)
+        members = self._projection.members()
         try:
             readers = members.keys() & await self._contents.readers(space, Digest(space.steering.sealed_key))
             may_return = bool(readers)
         except (Unavailable, Untrusted):
-            readers, may_return = set(), True
+            readers = set()
+            may_return = True
         others = {peer for peer in members if self._access.knows_names(peer, namespace)} - readers
         dead = {member.peer for member in self._mesh.members() if member.state is PeerState.DEAD}
         question = encode(NameKeyQuestion(namespace=namespace, fingerprint=space.name_key))

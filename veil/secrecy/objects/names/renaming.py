@@ -9,7 +9,9 @@ from veil.secrecy.objects import revisions
 
 def vacate(store: ObjectStore, live: Obj, renamed: Obj) -> None:
     """Removes ``live`` in favour of ``renamed``. Its Instances move along, or their coordinator would end the replicas."""
-    kind, namespace, name = live["kind"], live["metadata"]["namespace"], live["metadata"]["name"]
+    kind = live["kind"]
+    namespace = live["metadata"]["namespace"]
+    name = live["metadata"]["name"]
     store.delete(kind, namespace, name)
     if kind != "Workload":
         return

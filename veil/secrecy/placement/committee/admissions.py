@@ -69,7 +69,8 @@ class Admissions:
         row = self.local.view.nodes().by_peer.get(sender)
         if self.local.peer not in self.local.committee() or row is None or not self._is_coordinator(sender):
             return []
-        queue, now = self._queues.setdefault(sender, _Queue(row.organisation)), self.local.now()
+        queue = self._queues.setdefault(sender, _Queue(row.organisation))
+        now = self.local.now()
         if report.number <= queue.number:
             return []
         for round in [round for round in queue.rounds if round not in report.rounds]:
@@ -79,7 +80,10 @@ class Admissions:
             del queue.rounds[round]
         for round in sorted(set(report.rounds).difference(queue.stated)):
             self._note_opening(sender, round)
-        queue.number, queue.stated, queue.waiting, queue.heard_s = report.number, report.rounds, report.waiting, now
+        queue.number = report.number
+        queue.stated = report.rounds
+        queue.waiting = report.waiting
+        queue.heard_s = now
         if not report.waiting and queue.admitted_s is not None:
             self._end_turn(sender)
         return self._answers({*self._admit(), *([sender] if report.waiting else [])})
@@ -159,7 +163,8 @@ class Admissions:
 
         An unused one counts only briefly: the members may each have admitted another coordinator, and then agree on the next.
         """
-        now, loads = self.local.now(), Counter[Address]()
+        now = self.local.now()
+        loads = Counter[Address]()
         for queue in self._queues.values():
             loads[queue.organisation] += sum(now < since_s + self._overdue_s(queue) for since_s in queue.rounds.values())
             loads[queue.organisation] += (
@@ -176,11 +181,14 @@ class Admissions:
         return settings.commit_s + min(settings.release_s, OVERDUE_FACTOR * max(usual_s, self._evaluation_s()))
 
     def _answers(self, peers: set[PeerId]) -> Effects:
-        order, effects = self._order() if peers else [], Effects()
+        order = self._order() if peers else []
+        effects = Effects()
         counts = [self._queues[peer].waiting for peer in order]
         for peer in sorted(peers):
-            queue, place = self._queues[peer], order.index(peer)
-            before, after = tuple(counts[:place][:QUEUES_MAX]), tuple(counts[place + 1 :][:QUEUES_MAX])
+            queue = self._queues[peer]
+            place = order.index(peer)
+            before = tuple(counts[:place][:QUEUES_MAX])
+            after = tuple(counts[place + 1 :][:QUEUES_MAX])
             answer = RoundAdmission(number=queue.number, admitted=queue.admitted_s is not None, before=before, after=after)
             effects.append(self.local.send(peer, answer))
         return effects

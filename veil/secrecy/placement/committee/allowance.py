@@ -24,7 +24,8 @@ def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:
 
     An organisation counts if it operates a member, or if the registry names it for the account.
     """
-    asker, rows = view.asker(object_id), view.nodes()
+    asker = view.asker(object_id)
+    rows = view.nodes()
     operating = rows.derived("operating", lambda: frozenset(row.organisation for row in rows if row.is_member))
     payers = {
         address for address in asker.organisations or asker.accounts if address in operating or address not in asker.accounts
@@ -57,8 +58,11 @@ class Allowance:
 
     def _limit(self, opened: Open) -> tuple[bytes, int]:
         """Returns the allowance that this round takes from, and its hourly limit; 0 when the round is not counted."""
-        view, workload, candidates = self.local.view, ObjectId(opened.object_id), set(map(PeerId, opened.candidates))
-        payer, per_hour = payer_of(view, workload), view.policy().replicas_per_hour
+        view = self.local.view
+        workload = ObjectId(opened.object_id)
+        candidates = set(map(PeerId, opened.candidates))
+        payer = payer_of(view, workload)
+        per_hour = view.policy().replicas_per_hour
         if per_hour == 0 or view.asker(workload).free:
             return payer, 0
         if candidates & strangers_of(view, workload):

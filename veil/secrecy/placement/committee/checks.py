@@ -100,8 +100,10 @@ def epoch_is_ours(case: Case) -> Objection | None:
 
 def circuit_is_registered(case: Case) -> Objection | None:
     """Objects unless the epoch has the named circuit, large enough, of the cluster's profile, and telling no more than needed."""
-    epoch, opened = case.parts.key_epoch, case.open
-    circuit, profile = circuit_of(epoch, opened.circuit), case.local.view.policy().profile
+    epoch = case.parts.key_epoch
+    opened = case.open
+    circuit = circuit_of(epoch, opened.circuit)
+    profile = case.local.view.policy().profile
     if circuit is None or circuit.candidates < len(opened.candidates):
         return Objection(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
     if not case.local.view.reads_policy():
@@ -118,8 +120,10 @@ def circuit_is_registered(case: Case) -> Objection | None:
 
 def marks_are_needed(case: Case) -> Objection | None:
     """Objects to more marks than the workload's policy needs nodes; each recent decision about it allows one step more."""
-    epoch, opened = case.parts.key_epoch, case.open
-    circuit, workload = circuit_of(epoch, opened.circuit), find_workload(case.local.view, ObjectId(opened.object_id))
+    epoch = case.parts.key_epoch
+    opened = case.open
+    circuit = circuit_of(epoch, opened.circuit)
+    workload = find_workload(case.local.view, ObjectId(opened.object_id))
     if circuit is None or circuit.shape != "top" or workload is None or not case.local.view.reads_policy():
         return None
     steps = mark_steps(epoch, case.local.view.policy().profile, len(opened.candidates))
@@ -130,7 +134,8 @@ def marks_are_needed(case: Case) -> Objection | None:
 
 
 def coordinator_is_ranked(case: Case) -> Objection | None:
-    shard, term = Shard(case.open.shard), Term(case.open.term)
+    shard = Shard(case.open.shard)
+    term = Term(case.open.term)
     if shard != shard_of(ObjectId(case.open.object_id)):
         return Objection(reasons.NOT_COORDINATOR, "the object belongs to another shard")
     if not case.local.ranking.may_coordinate(case.coordinator, shard, term):
@@ -143,7 +148,8 @@ def coordinator_is_ranked(case: Case) -> Objection | None:
 
 def coordinator_has_its_turn(case: Case) -> Objection | None:
     """Objects to a stand-in while a rank above it answers, and to a term that has not begun or is long over."""
-    local, term = case.local, Term(case.open.term)
+    local = case.local
+    term = Term(case.open.term)
     if not compatibility.FIRST_HAND.is_in(local.view.policy().least_version):
         return None
     if not local.serves_term(term):
@@ -174,7 +180,9 @@ def members_are_a_quorum(case: Case) -> Objection | None:
 
     The threshold alone is enough only if no other member could check the decision. This member may learn later that one is gone.
     """
-    decryptor, epoch, members = case.parts.decryptor, case.parts.key_epoch, case.request.members
+    decryptor = case.parts.decryptor
+    epoch = case.parts.key_epoch
+    members = case.request.members
     if decryptor is None:
         return Objection(reasons.NO_SHARE, "this node holds no share of the epoch's key")
     sizes = range(epoch.threshold, epoch.threshold + 3)
@@ -225,16 +233,19 @@ def candidates_are_complete(case: Case) -> Objection | None:
     eligible_peers = eligible_nodes(case.local.view, workload.envelope)
     eligible_peers -= excluded_nodes(case.local.view.nodes(), eligible_peers, case.exclusions)
     eligible_peers -= out_of_reach(case.local.view, workload.object_id, case.exclusions)
-    profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
+    profile = case.local.view.policy().profile if case.local.view.reads_policy() else None
+    replicas = len(case.open.replicas)
     circuit = (
         choose_circuit(case.parts.key_epoch, profile, candidates=len(eligible_peers), replicas=replicas) if profile else None
     )
-    view, opened = case.local.view, case.open
+    view = case.local.view
+    opened = case.open
     is_ahead = isinstance(opened, DrawnOpen) and opened.draw > draws.DRAWS_AHEAD_MAX + case.recent_decisions()
     if is_ahead and not draws.is_any_draw_allowed(view, workload):
         return Objection(reasons.CANDIDATES_WRONG, "the draw of candidates is further ahead than the decisions so far allow")
     if isinstance(opened, DrawnOpen) and circuit:
-        term, places = Term(opened.term), circuit.candidates
+        term = Term(opened.term)
+        places = circuit.candidates
         candidate_draws = draws.CandidateDraws(
             view=view, workload=workload, term=term, able=eligible_peers, places=places, replicas=opened.replicas
         )
@@ -263,10 +274,8 @@ def candidates_have_company(case: Case) -> Objection | None:
 
 def company_is_left(case: Case) -> Objection | None:
     """Objects if exclusions leave too few strangers; only reasons that no coordinator can bring about lower the number needed."""
-    workload, circuit = (
-        find_workload(case.local.view, ObjectId(case.open.object_id)),
-        circuit_of(case.parts.key_epoch, case.open.circuit),
-    )
+    workload = find_workload(case.local.view, ObjectId(case.open.object_id))
+    circuit = circuit_of(case.parts.key_epoch, case.open.circuit)
     if workload is None or circuit is None or not isinstance(case.open, DrawnOpen):
         return None
     certain = {
@@ -336,7 +345,8 @@ def silence_is_heard(case: Case) -> Objection | None:
     absent = tuple(peer for peer in map(PeerId, case.open.candidates) if peer not in case.commits)
     if not absent:
         return None
-    search, patience_s = case.search, case.local.settings.commit_s / 4
+    search = case.search
+    patience_s = case.local.settings.commit_s / 4
     if search is None or not search.peers.issuperset(absent):
         message = "a candidate did not commit, and the coordinator did not ask this member to look for it"
         return Objection(reasons.CANDIDATE_OMITTED, message, wait=True, peers=absent)

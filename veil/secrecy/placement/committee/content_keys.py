@@ -95,7 +95,8 @@ class KeyKeeper:
                 opened = self._check_takeover(sender, request)
                 winner = PeerId(opened.candidates[0])
             else:
-                opened, winner = self._check_round(sender, request), PeerId(request.winner)
+                opened = self._check_round(sender, request)
+                winner = PeerId(request.winner)
             if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
                 self._early[RoundId(opened.round), winner] = _EarlyRequest(sender, request, bound, until_s)
                 return []
@@ -197,10 +198,12 @@ class KeyKeeper:
         takeover, opened = takeovers.read_takeover(request.takeover, self.local.cluster)
         coordinator = PeerId(request.takeover.signer)
         decision = takeovers.transcript_of(request.takeover), PeerId(opened.candidates[0])
-        parts, workload = self.local.parts_of(opened.epoch), find_workload(self.local.view, ObjectId(opened.object_id))
+        parts = self.local.parts_of(opened.epoch)
+        workload = find_workload(self.local.view, ObjectId(opened.object_id))
         if parts is None or self.local.peer not in parts.key_epoch.committee or workload is None:
             raise Untrusted("this node is not in the committee, or does not know the workload")
-        shard, term = Shard(opened.shard), Term(opened.term)
+        shard = Shard(opened.shard)
+        term = Term(opened.term)
         if sender not in (coordinator, *opened.candidates) or not self.local.ranking.may_coordinate(coordinator, shard, term):
             raise Untrusted("the takeover is not from a coordinator of the shard")
         if request.piece == "resources" and not self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s():
@@ -224,7 +227,8 @@ class KeyKeeper:
         A decision that was accepted without a checking member stays valid when that member returns, so that its winner still gets
         the template's key.
         """
-        winner, round = PeerId(request.winner), RoundId(opened.round)
+        winner = PeerId(request.winner)
+        round = RoundId(opened.round)
         decision = transcript_of(request), winner
         was_verified = decision in self._verified
         cannot_check = self.local.cannot_check(round)

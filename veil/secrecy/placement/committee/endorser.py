@@ -32,7 +32,8 @@ class Endorser:
         self.local = local
         self._granted_until_s = BoundedDict[tuple[bytes, ReplicaKey], float](GRANTS_MAX)
         self._adopts_until_s = float("-inf")
-        self._last_old_block = self._last_old_term = 0
+        self._last_old_block = 0
+        self._last_old_term = 0
         self._follow_policy()
 
     def tick(self) -> None:
@@ -48,7 +49,8 @@ class Endorser:
         view = self.local.view
         if not needs_endorsements(view) and view.nodes().members:
             self._adopts_until_s = self.local.now() + ADOPTION_S
-            self._last_old_block, self._last_old_term = view.finality("latest"), view.term()
+            self._last_old_block = view.finality("latest")
+            self._last_old_term = view.term()
 
     def grant(self, opened: Open, winner: PeerId) -> None:
         """Notes that ``winner`` may take the round's replicas, for as long as it can hold their places for a group."""

@@ -65,7 +65,8 @@ class EvaluationQueue:
 
     def drop_late(self) -> list[RoundId]:
         """Drops and returns the rounds that can no longer be evaluated in time."""
-        done_s, late = self.local.now() + self._left_s, []
+        done_s = self.local.now() + self._left_s
+        late = []
         for queued in self._in_order():
             if done_s + self._expected_s(queued) > queued.until_s:
                 late.append(queued.evaluate.round)
@@ -80,7 +81,8 @@ class EvaluationQueue:
             return None
         queued = self._in_order()[0]
         del self._waiting[queued.evaluate.round]
-        self._running, self._begun_s = queued, self.local.now()
+        self._begun_s = self.local.now()
+        self._running = queued
         self._turns.take(queued.coordinator)
         return queued.evaluate
 
@@ -88,8 +90,10 @@ class EvaluationQueue:
         """Notes that the evaluator is free again. A second call for the same round changes nothing."""
         if self._running is None or self._running.evaluate.round != round:
             return
-        circuit, took_s = self._running.evaluate.circuit, self.local.now() - self._begun_s
-        self.usual_s = self._took_s[circuit] = (self._took_s.get(circuit, took_s) + took_s) / 2
+        circuit = self._running.evaluate.circuit
+        took_s = self.local.now() - self._begun_s
+        self.usual_s = (self._took_s.get(circuit, took_s) + took_s) / 2
+        self._took_s[circuit] = self.usual_s
         self._running = None
 
     @property

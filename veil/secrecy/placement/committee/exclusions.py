@@ -65,7 +65,8 @@ def is_founded(
     earlier = earlier_rounds.get(RoundId(exclusion.round))
     if earlier is None or not _is_recent_predecessor(earlier, opened, local):
         return False
-    peer, is_drawn = PeerId(exclusion.peer), isinstance(opened, DrawnOpen)
+    peer = PeerId(exclusion.peer)
+    is_drawn = isinstance(opened, DrawnOpen)
     if peer not in earlier.commits:
         return False
     if exclusion.reason == reasons.REFUSED:
@@ -84,7 +85,8 @@ def is_certain(
     exclusion: Exclusion, earlier_rounds: Mapping[RoundId, EarlierRound], used_up: Collection[PeerId], local: Local
 ) -> bool:
     """True if a founded reason is the node's own doing: no coordinator, and no other member, can have brought it about."""
-    peer, earlier = PeerId(exclusion.peer), earlier_rounds.get(RoundId(exclusion.round))
+    peer = PeerId(exclusion.peer)
+    earlier = earlier_rounds.get(RoundId(exclusion.round))
     match exclusion.reason:
         case reasons.GONE:
             return True

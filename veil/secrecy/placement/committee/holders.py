@@ -99,7 +99,12 @@ class KnownHolders:
         holder.wants_endorsements = isinstance(holding, EndorsedHolding)
         for name in list(holder.claims) if holding.whole else holding.dropped:
             self._drop(holder, name)
-        endorsements, moving = (holding.endorsements, holding.moving) if isinstance(holding, EndorsedHolding) else ((), ())
+        if isinstance(holding, EndorsedHolding):
+            endorsements = holding.endorsements
+            moving = holding.moving
+        else:
+            endorsements = ()
+            moving = ()
         for claim in map(ReplicaClaim, holding.added, chain(endorsements, repeat(UNENDORSED))):
             if claim.leaf.peer == sender and len(holder.claims) < HELD_MAX:
                 self._add(holder, claim)
@@ -130,7 +135,8 @@ class KnownHolders:
 
     def _review_claims(self, holder: _Holder, added: Sequence[Leaf]) -> None:
         """Judges the new claims and some older ones, and finds the signatures that their holder lacks."""
-        claims = holder.by_leaf = {claim.leaf: claim for claim in holder.claims.values()}
+        claims = {claim.leaf: claim for claim in holder.claims.values()}
+        holder.by_leaf = claims
         holder.signatures = {leaf: signature for leaf, signature in holder.signatures.items() if leaf in claims}
         holder.unsigned = {leaf: None for leaf in holder.unsigned if leaf in claims}
         holder.granted.intersection_update(claims)
@@ -152,7 +158,8 @@ class KnownHolders:
                     self._judge(holder, holder.by_leaf[leaf])
                 self._record_single_runs(holder)
             if holder.unsent and holder.wants_endorsements:
-                signed, holder.unsent = tuple((leaf, holder.signatures[leaf]) for leaf in holder.unsent), []
+                signed = tuple((leaf, holder.signatures[leaf]) for leaf in holder.unsent)
+                holder.unsent = []
                 for begin in range(0, len(signed), LEAVES_MAX):
                     effects.append(self.local.send(peer, EndorsedLeaves(leaves=signed[begin : begin + LEAVES_MAX])))
         return effects
@@ -194,7 +201,8 @@ class KnownHolders:
 
     def on_question(self, sender: PeerId, question: HolderQuestion) -> Effects:
         """Confirms a claim that this member hears, if it hears no other to the replica, or has granted this one last."""
-        leaf, holder = question.leaf, self._holders.get(PeerId(question.leaf.peer))
+        leaf = question.leaf
+        holder = self._holders.get(PeerId(question.leaf.peer))
         if self.is_listening or holder is None or leaf not in holder.signatures or not self._is_active(leaf):
             return []
         is_sure = self.local.now() >= self._sure_s and not any(map(self._is_active, self._rivals(leaf)))
@@ -223,11 +231,13 @@ class KnownHolders:
 
     def tick(self) -> Effects:
         """Begins to listen when this node joins a committee, and probes the nodes that it has not heard yet."""
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         self._single_runs.tick()
         self.endorser.tick()
         if self.local.peer not in self.local.committee():
-            self._listen_until_s, self._synced = None, set()
+            self._listen_until_s = None
+            self._synced = set()
             return []
         if self._listen_until_s is None:
             self._listen_until_s = now + LISTEN_RENEWALS * settings.renew_s

@@ -104,7 +104,8 @@ class CommitteeMember:
 
     def on_telemetry(self, signer: PeerId, telemetry: Telemetry, signed: Signed) -> Effects:
         """Keeps telemetry that is of this epoch and has the right form. The first sender of a ciphertext is its owner."""
-        parts, round = self.local.parts_of(telemetry.epoch), RoundId(telemetry.round)
+        parts = self.local.parts_of(telemetry.epoch)
+        round = RoundId(telemetry.round)
         if parts is None or round == COVER_ROUND or (signer, round) in self._telemetry:
             return []
         try:
@@ -130,7 +131,8 @@ class CommitteeMember:
 
     def on_pads(self) -> Effects:
         """Reads the telemetry that waited for pads which have now arrived."""
-        unread, self._unread = self._unread, BoundedDict(TELEMETRY_PASSED_MAX)
+        unread = self._unread
+        self._unread = BoundedDict(TELEMETRY_PASSED_MAX)
         return [
             effect
             for (signer, _), (telemetry, signed) in unread.items()
@@ -165,14 +167,16 @@ class CommitteeMember:
     def on_missing(self, sender: PeerId, missing: MissingContents) -> Effects:
         """Looks for commitments that a coordinator lacks, or gives another member the telemetry that it lacks."""
         opened = read_opening(missing.open, self.local.cluster)
-        parts, round = self.local.parts_of(opened.epoch), RoundId(opened.round)
+        parts = self.local.parts_of(opened.epoch)
+        round = RoundId(opened.round)
         if parts is None or self.local.peer not in parts.key_epoch.committee:
             return []
         peers = [PeerId(peer) for peer in missing.peers if peer in opened.candidates]
         if missing.what == "telemetry":
             held = [self._signed_telemetry.get((peer, round)) for peer in peers] if sender in parts.key_epoch.committee else []
             return [self.local.send(sender, Passed(message=signed)) for signed in held if signed is not None]
-        shard, term = Shard(opened.shard), Term(opened.term)
+        shard = Shard(opened.shard)
+        term = Term(opened.term)
         is_ranked = sender == missing.open.signer and self.local.ranking.may_coordinate(sender, shard, term)
         if not is_ranked or round in self._searches or not self.local.accepts_opening(opened):
             return []
@@ -227,7 +231,8 @@ class CommitteeMember:
         if previous is not None and (previous.request.open, previous.request.inputs) != (request.open, request.inputs):
             return [self._send_withheld(sender, round, Objection(reasons.ROUND_SPENT, "the round was opened differently before"))]
         now = self.local.now()
-        deadline_s, until_s = now + self.local.settings.telemetry_s, now + self.local.settings.release_s
+        deadline_s = now + self.local.settings.telemetry_s
+        until_s = now + self.local.settings.release_s
         result = previous.result if previous else b""
         entry = Request(sender, request, opened, inputs, commits, exclusions, now, deadline_s, until_s, result=result)
         self._requests[round] = entry
@@ -266,7 +271,9 @@ class CommitteeMember:
         if entry is not None and entry.coordinator == sender and entry.state is not RequestState.ANSWERED:
             log.info("round %s abandoned", over.round.hex()[:8])
             metrics.ROUNDS.labels("member", "Abandoned").inc()
-            entry.state, entry.is_excused, entry.until_s = RequestState.ANSWERED, True, self.local.now()
+            entry.state = RequestState.ANSWERED
+            entry.is_excused = True
+            entry.until_s = self.local.now()
             self._evaluations.drop(RoundId(over.round))
         return []
 
@@ -277,7 +284,8 @@ class CommitteeMember:
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
         """Releases this member's partial after an evaluation; ``result`` is None when the evaluator failed."""
-        effects, entry = self.on_evaluator_free(round), self._requests.get(round)
+        effects = self.on_evaluator_free(round)
+        entry = self._requests.get(round)
         if entry is None or entry.state is RequestState.ANSWERED:
             return effects
         entry.result = self._places(entry)[0].lot + result if result else entry.result
@@ -440,7 +448,9 @@ class CommitteeMember:
         self._record_step(entry, "released")
         metrics.ROUNDS.labels("member", "Released").inc()
         self._trace_end(entry, "Released")
-        entry.state, entry.released, entry.answer = RequestState.ANSWERED, True, self.local.send(entry.coordinator, release)
+        entry.answer = self.local.send(entry.coordinator, release)
+        entry.state = RequestState.ANSWERED
+        entry.released = True
         return [entry.answer, self._transcript(entry, release.partial)]
 
     def _record_step(self, entry: Request, step: str) -> None:
@@ -463,7 +473,8 @@ class CommitteeMember:
             return None
         if self._rounds.count(epoch) >= case.parts.key_epoch.max_decryptions:
             return Objection(reasons.BUDGET_EXHAUSTED, "the epoch's decryptions are used up")
-        object_id, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
+        object_id = ObjectId(entry.open.object_id)
+        limit = self.local.view.decision_limit(ObjectId(entry.open.object_id))
         if 0 < limit <= self._rounds.of_namespace(epoch, namespace_of(object_id)):
             return Objection(
                 reasons.NAMESPACE_LIMIT, "the namespace has used up the decisions that the registry allows it in this epoch"
@@ -524,7 +535,8 @@ class CommitteeMember:
         return self._rounds.spend(spent)
 
     def _withhold(self, entry: Request, objection: Objection) -> Effects:
-        entry.state, entry.blamed = RequestState.ANSWERED, frozenset(objection.peers)
+        entry.state = RequestState.ANSWERED
+        entry.blamed = frozenset(objection.peers)
         entry.is_excused = objection in (BUSY, TOO_LATE)
         self._trace_end(entry, objection.reason)
         entry.answer = self._send_withheld(entry.coordinator, RoundId(entry.open.round), objection)

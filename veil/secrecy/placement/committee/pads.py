@@ -106,8 +106,10 @@ class HeldPads:
 
         A *voucher* is this member's signature under the maker and the Merkle root of the batch's pads.
         """
-        batch, parts = Digest(question.batch), self.local.parts_including_next(question.epoch)
-        vouches, is_held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
+        batch = Digest(question.batch)
+        parts = self.local.parts_including_next(question.epoch)
+        vouches = parts is not None and parts.encryptor.pads_demands
+        is_held = self._store.has(sender, batch)
         effects = [] if is_held else self.look_for(sender, question.epoch, batch, in_turn=True)
         if not vouches:
             return PadsAnswer(held=is_held), effects
@@ -127,14 +129,16 @@ class HeldPads:
 
         With ``in_turn`` the fetch waits until fewer than AT_ONCE others count as running.
         """
-        parts, now = self.local.parts_including_next(epoch), self.local.now()
+        parts = self.local.parts_including_next(epoch)
+        now = self.local.now()
         if parts is None or not parts.encryptor.uses_pads or self.local.peer not in parts.key_epoch.committee:
             return []
         fetch = self._fetches.get((maker, batch))
         if fetch is None:
             if sum(peer == maker for peer, _ in self._fetches) >= WANTED_MAX or not self._may_check(maker):
                 return []
-            fetch = self._fetches[maker, batch] = _BatchFetch(epoch, now)
+            fetch = _BatchFetch(epoch, now)
+            self._fetches[maker, batch] = fetch
             self._give_turns()
         fetch.until_s = now + WANTED_S
         if fetch.turn_ends_s is None and not in_turn:
@@ -176,7 +180,8 @@ class HeldPads:
             if digest == batch and content is None:
                 fetch.turn_ends_s = self.local.now()
             if digest == batch and content is not None and not fetch.is_here:
-                fetch.is_here, fetch.is_new = True, is_new
+                fetch.is_here = True
+                fetch.is_new = is_new
                 self._checked_s.setdefault(maker, deque(maxlen=CHECKED_MAX)).append(self.local.now())
                 effects.append(CheckPads(fetch.epoch, maker, batch, content))
         return effects

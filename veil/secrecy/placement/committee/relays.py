@@ -43,7 +43,8 @@ class Relays:
         """Passes on a request that this member has released its partial for. Raises SignatureInvalid, WireInvalid."""
         request = open_signed(unanswered.request, self.local.cluster, ReleaseRequest, by=sender)
         opened = read_opening(request.open, self.local.cluster, by=sender)
-        round, parts = RoundId(opened.round), self.local.parts_of(opened.epoch)
+        round = RoundId(opened.round)
+        parts = self.local.parts_of(opened.epoch)
         entry = self._member.request_of(round)
         if parts is None or entry is None or not entry.released or entry.request.members != request.members:
             return []
@@ -88,7 +89,8 @@ class Relays:
 
     def _answer(self, round: RoundId, asked_s: float) -> Answered | None:
         """Returns this member's answer once it has one, and an empty one when half of the other's patience is over."""
-        entry, half_s = self._member.request_of(round), self.local.settings.silence_s / 2
+        entry = self._member.request_of(round)
+        half_s = self.local.settings.silence_s / 2
         if entry is not None and entry.answer is not None:
             return Answered(round=round, answer=entry.answer.message)
         hangs = self._member.evaluates_for_s > half_s

@@ -46,7 +46,8 @@ class SingleRuns:
 
     def record(self, bound: AnyBound) -> bool:
         """Records an announced proof if its replica runs at most once. False while this node's view does not confirm it."""
-        leaf, name = bound.leaf, hash_of(bound.leaf)
+        leaf = bound.leaf
+        name = hash_of(bound.leaf)
         workload = find_workload(self.local.view, ObjectId(leaf.object_id))
         if workload is not None and (not workload.envelope.steering.once or workload.generation > leaf.generation):
             return True

@@ -106,7 +106,8 @@ class ShardAppends:
         """True if this node should ask for a turn: once, and then again after further losses."""
         if self.losses < LOST_MAX:
             return False
-        self.losses, self.closed_until_s = 0, float("inf")
+        self.losses = 0
+        self.closed_until_s = float("inf")
         return True
 
     def on_turn(self, at_s: int, refused: int) -> None:
@@ -114,9 +115,11 @@ class ShardAppends:
 
         Its leaves wait again, unless it was tried before and so may be on its way.
         """
-        self.closed_until_s, flight = at_s, self._flight
+        self.closed_until_s = at_s
+        flight = self._flight
         if flight is not None and flight.sequence == refused and flight.retry_s == float("inf"):
-            self._flight, self._queue = None, flight.batch + self._queue
+            self._flight = None
+            self._queue = flight.batch + self._queue
 
     @property
     def is_about_to_append(self) -> bool:
@@ -143,7 +146,9 @@ class ShardAppends:
 
     def supersedes(self, bound: AnyBound) -> bool:
         """True if a later leaf of the same replica is being appended, which makes ``bound`` obsolete."""
-        flight, key, leaf = self._flight, key_of(bound.leaf), bound.leaf
+        flight = self._flight
+        key = key_of(bound.leaf)
+        leaf = bound.leaf
         sequence = bound.sequence if isinstance(bound, Bound) else bound.after
         if flight is None or flight.sequence <= sequence:
             return False
@@ -181,7 +186,8 @@ class ShardAppends:
         count = min(LEAVES_MAX, len(self._queue))
         while 0 < count < len(self._queue) and _is_of_group(self._queue[count - 1], self._queue[count].key):
             count -= 1
-        batch, self._queue = self._queue[:count], self._queue[count:]
+        batch = self._queue[:count]
+        self._queue = self._queue[count:]
         self._flight = self._start_append(sequence, batch)
         return [self._flight.effect]
 
@@ -239,19 +245,22 @@ class ShardAppends:
             or not all(self._has_expired(waiting, -2 * EXPIRY_MARGIN_S) for waiting in flight.batch)
         ):
             return None
-        self._flight, self.last_own = None, 0
+        self._flight = None
+        self.last_own = 0
         return flight.sequence
 
     def recall(self) -> tuple[list[WaitingLeaf], int | None]:
         """Empties the queue and gives the append under way up. Returns the leaves that are still of use, and its sequence."""
         new = [waiting for waiting in self.waiting if waiting.accepted.signed is None and waiting.base == self.foreign_appends]
         sequence = self._flight.sequence if self._flight else None
-        self._queue, self._flight = [], None
+        self._queue = []
+        self._flight = None
         return [waiting for waiting in new if not self._has_expired(waiting, EXPIRY_MARGIN_S)], sequence
 
     def _finish_append(self, flight: _PendingAppend) -> Appended:
         self._flight = None
-        self.last_own, self.losses = flight.sequence, 0
+        self.last_own = flight.sequence
+        self.losses = 0
         leaves = [waiting.accepted.leaf for waiting in flight.batch]
         bounds = [make_bound(self.shard, flight.sequence, leaves, index) for index in range(len(leaves))]
         return Appended(bounds, [waiting.accepted for waiting in flight.batch])

@@ -32,7 +32,8 @@ def handout_for(epoch: KeyEpoch, profile: Profile, manner: Manner, group: Sequen
     """Returns how many marks the next round about ``group`` asks for, and how it hands out the replicas."""
     if not epoch.seals_marks:
         return Handout(manner)
-    steps, progress = mark_steps(epoch, profile, candidates), group[0].progress
+    steps = mark_steps(epoch, profile, candidates)
+    progress = group[0].progress
     marks = marks_for(manner, len(group), steps, progress)
     return Handout(manner, progress, marks, marks_all=marks == steps[-1])
 
@@ -42,10 +43,13 @@ def advance_search(backlog: Backlog, group: Sequence[BacklogEntry], alike: Seque
 
     ``alike`` are further waiting replicas that need the same room. They share the search.
     """
-    failure, opened, before = round.failure, round.open, group[0].search
+    failure = round.failure
+    opened = round.open
+    before = group[0].search
     assert failure is not None, "the round left replicas"
     search = replace(before, draw=0 if failure.reason == reasons.CANDIDATES_WRONG else round.slice.draw)
-    answers, epoch = failure.answers, round.parts.key_epoch
+    answers = failure.answers
+    epoch = round.parts.key_epoch
     has_none = failure.reason == reasons.NO_NODE_FITS if answers is None else _is_exhausted(epoch, opened, answers)
     if round.decided and (has_none or answers is None or answers.taken or not round.slice.sought):
         search = replace(search, draw=search.draw + 1)

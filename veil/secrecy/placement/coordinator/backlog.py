@@ -109,10 +109,13 @@ class Backlog:
         for key in gone:
             del self._entries[key]
             self._unheld.pop(key, None)
-        now, self._of_template = self.local.now(), {}
+        now = self.local.now()
+        self._of_template = {}
         for key, replica in by_key.items():
             if (entry := self._entries.get(key)) is None:
-                entry = self._entries[key] = self._unheld[key] = BacklogEntry(replica, now, now, next(self._serials))
+                entry = BacklogEntry(replica, now, now, next(self._serials))
+                self._entries[key] = entry
+                self._unheld[key] = entry
             entry.wanted = replica
             self._of_template.setdefault((key.object_id, key.generation), []).append(entry)
         return gone
@@ -165,8 +168,10 @@ class Backlog:
         The replicas are due again at one moment, so that they share the next round too. ``pause_s`` replaces the usual pause.
         News of room shortens the pause, down to ``least_s``.
         """
-        settings, now = self.local.settings, self.local.now()
-        attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
+        settings = self.local.settings
+        now = self.local.now()
+        attempts = min(entry.attempts for entry in group)
+        decisions = max(entry.decisions for entry in group)
         due_s = now + (self._pause_s(attempts, settings.backoff_max_s) if pause_s is None else pause_s)
         pause = max((entry.pause for entry in group if entry.pause), key=lambda other: other.credit.paid_s, default=None)
         if decisions:
@@ -179,8 +184,11 @@ class Backlog:
         elif pause is not None:
             pause = Pause(pause.credit, max(pause.earliest_s, now + max(least_s, settings.backoff_min_s)))
         for entry in group:
-            entry.attempts, entry.due_s, entry.circumstances = min(attempts + 1, ATTEMPTS_COUNTED_MAX), due_s, circumstances
-            entry.decisions, entry.pause = 0, pause
+            entry.attempts = min(attempts + 1, ATTEMPTS_COUNTED_MAX)
+            entry.due_s = due_s
+            entry.circumstances = circumstances
+            entry.decisions = 0
+            entry.pause = pause
             entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
             if due_s > now + 2 * settings.backoff_max_s:  # members will have forgotten the decisions that allow a later draw
                 entry.search = replace(entry.search, draw=entry.search.draw % (DRAWS_AHEAD_MAX + 1))
@@ -188,7 +196,8 @@ class Backlog:
 
     def wait_for_room(self, group: Sequence[BacklogEntry], circumstances: object) -> None:
         """Backs off for longer after decisions that found no room. The next attempt begins with the optimistic decision."""
-        attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
+        attempts = min(entry.attempts for entry in group)
+        decisions = max(entry.decisions for entry in group)
         self.back_off(group, circumstances, pause_s=self._pause_s(attempts, decisions * self.local.settings.waiting_max_s))
         for entry in group:
             entry.optimistic = True
@@ -212,8 +221,11 @@ class Backlog:
     def inherit(self, entry: BacklogEntry, pause: Pause, *, due_s: float, attempts: int, optimistic: bool) -> None:
         """Goes on with the pause that another coordinator began. News of room may have come here first."""
         has_news = self.local.now() < self._news_s + self.local.settings.lease_s
-        entry.pause, entry.due_s = pause, pause.earliest_s if has_news else due_s
-        entry.attempts, entry.optimistic, entry.progress = min(attempts, ATTEMPTS_COUNTED_MAX), optimistic, AFTER_BACK_OFF
+        entry.pause = pause
+        entry.due_s = pause.earliest_s if has_news else due_s
+        entry.attempts = min(attempts, ATTEMPTS_COUNTED_MAX)
+        entry.optimistic = optimistic
+        entry.progress = AFTER_BACK_OFF
         entry.search = RoomSearch(is_retry=optimistic)
 
     def retry_without(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
@@ -225,18 +237,23 @@ class Backlog:
     def follow_up(self, group: Sequence[BacklogEntry], progress: PlacementProgress, *, optimistic: bool) -> None:
         """Lets the next decision about these replicas begin now, with the same nodes."""
         for entry in group:
-            entry.progress, entry.optimistic = progress, optimistic
+            entry.progress = progress
+            entry.optimistic = optimistic
 
     def relax(self, group: Sequence[BacklogEntry]) -> None:
         """Lets the next attempt begin now, and ask the nodes that only a preference left out."""
         for entry in group:
-            entry.relaxed, entry.optimistic = True, False
+            entry.relaxed = True
+            entry.optimistic = False
 
     def change_reach(self, group: Sequence[BacklogEntry], reach: RoundReach, limit: RoundFailure | None) -> None:
         """Lets the attempt go on now, with other nodes. A node that has refused gets no second offer."""
         progress = PlacementProgress(refused=group[0].progress.refused) if group[0].progress.refused else NO_PROGRESS
         for entry in group:
-            entry.reach, entry.limit, entry.progress, entry.optimistic = reach, limit, progress, limit is not None
+            entry.reach = reach
+            entry.limit = limit
+            entry.progress = progress
+            entry.optimistic = limit is not None
             entry.search = RoomSearch(draw=entry.search.draw, is_retry=entry.search.is_retry)
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
@@ -249,7 +266,9 @@ class Backlog:
     def reconsider(self, entry: BacklogEntry, circumstances: object) -> None:
         """Makes the entry due at once if ``circumstances`` differs from what its last outcome depended on."""
         if entry.circumstances is not None and entry.circumstances != circumstances:
-            entry.attempts, entry.due_s, entry.circumstances = 0, self.local.now(), None
+            entry.due_s = self.local.now()
+            entry.attempts = 0
+            entry.circumstances = None
 
     def reset_backoff(self, object_id: ObjectId, generation: Generation) -> None:
         """Lets the template's next back-off be the shortest."""
@@ -263,15 +282,21 @@ class Backlog:
 
     def restart(self, entry: BacklogEntry, progress: PlacementProgress) -> None:
         """Forgets what the decisions about a replica came to, because the places that they found are given back."""
-        entry.due_s, entry.progress = min(entry.due_s, self.local.now()), progress
+        entry.due_s = min(entry.due_s, self.local.now())
+        entry.progress = progress
         _reset_attempt(entry)
 
     def note_placed(self, key: ReplicaKey) -> None:
         """Resets the back-off of a replica that has a place."""
         entry = self._entries.get(key)
         if entry is not None:
-            entry.attempts, entry.due_s, entry.circumstances, entry.search = 0, self.local.now(), None, RoomSearch()
-            entry.progress, entry.decisions, entry.pause = NO_PROGRESS, 0, None
+            entry.attempts = 0
+            entry.due_s = self.local.now()
+            entry.circumstances = None
+            entry.search = RoomSearch()
+            entry.progress = NO_PROGRESS
+            entry.decisions = 0
+            entry.pause = None
             _reset_attempt(entry)
 
 
@@ -279,6 +304,11 @@ def _reset_attempt(entry: BacklogEntry) -> None:
     """Lets all nodes be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()
-    entry.disputes, entry.refusal, entry.search = 0, None, entry.search.for_next_attempt()
-    entry.optimistic = entry.relaxed = entry.spent = False
-    entry.reach = entry.limit = None
+    entry.search = entry.search.for_next_attempt()
+    entry.disputes = 0
+    entry.refusal = None
+    entry.optimistic = False
+    entry.relaxed = False
+    entry.spent = False
+    entry.reach = None
+    entry.limit = None

@@ -117,7 +117,8 @@ class Conditions:
         """Shows what the committee knows of a replica that runs at most once, unless its holder is heard here."""
         if self._leases.get(key) is not None or not runs_once(self.local.view, key.object_id):
             return []
-        end = self._shown[key] = _SUCCEEDED if has_succeeded else _LOST
+        end = _SUCCEEDED if has_succeeded else _LOST
+        self._shown[key] = end
         status = InstanceStatus(
             phase="Succeeded" if has_succeeded else "Failed",
             reason=end.reason,
@@ -141,7 +142,8 @@ class Conditions:
         An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
         """
         reason, message = self.adjust_for_data(key, reason, message)
-        before, lease = self._shown.get(key, _NONE), self._leases.get(key)
+        before = self._shown.get(key, _NONE)
+        lease = self._leases.get(key)
         is_in_progress = reason in (reasons.PLACING, reasons.APPENDING)
         if lease is not None:
             lease.hindrance = lease.hindrance if is_in_progress and lease.hindrance in _CONDITIONS.values() else reason
@@ -165,7 +167,8 @@ class Conditions:
         A short wait is not worth a message. If the wait is certain, the caller sets ``at_once``, so that the workload soon gets a
         place pool.
         """
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if not waiting:
             self._queue_due_s = None
         elif self._queue_due_s is None:

@@ -127,7 +127,9 @@ class Coordinator:
         In the shards that this node coordinates, it retires the replicas that have left the list. It also retires those that are
         ``ending``, whose objects stay until no node holds them.
         """
-        self._wanted, wanted = wanted, [*wanted, *self._pools.wanted_replicas()]
+        pooled = self._pools.wanted_replicas()
+        self._wanted = wanted
+        wanted = [*wanted, *pooled]
         self._is_queue_stale = True
         for key in self.backlog.set_wanted(wanted):
             self._conditions.forget(key)
@@ -164,7 +166,8 @@ class Coordinator:
         self.shards.tick()
         if self._pools.tick():
             self.set_wanted(self._wanted)
-        effects, self._deferred_effects = [*self._deferred_effects, *self.handover.tick(), *self._call_roll()], []
+        effects = [*self._deferred_effects, *self.handover.tick(), *self._call_roll()]
+        self._deferred_effects = []
         for key in self.leases.drop_expired():
             if self.shards.is_acting(shard_of(key.object_id)):  # a node that does not act may simply get no renewals
                 effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
@@ -257,7 +260,8 @@ class Coordinator:
 
     def on_countersignature(self, signer: PeerId, statement: Countersignature, signed: Signed) -> Effects:
         """Binds the leaves that another coordinator has signed, unless a third has appended since they were decided."""
-        shard, leaves = Shard(statement.shard), self._signatures.on_countersignature(signer, statement, signed)
+        shard = Shard(statement.shard)
+        leaves = self._signatures.on_countersignature(signer, statement, signed)
         fresh = [
             leaf for leaf in leaves if self.shards.is_acting(shard) and leaf.waiting.base == self.shards.foreign_appends(shard)
         ]
@@ -285,7 +289,8 @@ class Coordinator:
         """
         key = key_of(renew.bound.leaf)
         shard = shard_of(key.object_id)
-        acting, appends = self.shards.is_acting(shard), self._appends.get(shard)
+        acting = self.shards.is_acting(shard)
+        appends = self._appends.get(shard)
         if appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
         before = self.leases.get(key)
@@ -346,7 +351,8 @@ class Coordinator:
 
     def _may_join_pool(self, entry: BacklogEntry) -> bool:
         """True for a moment, if the replica is new and its namespace gathers a pool: the home node has to hear of it first."""
-        object_id, is_new = entry.wanted.object_id, self.local.now() < entry.since_s + self.local.settings.offer_s / 2
+        object_id = entry.wanted.object_id
+        is_new = self.local.now() < entry.since_s + self.local.settings.offer_s / 2
         return is_new and namespace_of(object_id) in self.takeovers.pooling and object_id not in self._pools
 
     def _undecided_rounds(self) -> list[RoundId]:
@@ -451,12 +457,15 @@ class Coordinator:
         opened, search_slice = self._openings.make(plan, demand)
         if not self._openings.keeps_company(plan, opened):
             return self._postpone(plan.group, *TOO_FEW_TOGETHER)
-        base, is_held = self.shards.foreign_appends(Shard(opened.shard)), self._is_held(group[0])
+        base = self.shards.foreign_appends(Shard(opened.shard))
+        is_held = self._is_held(group[0])
         self._turns.take(namespace_of(workload.object_id))
         self.queue.use_admission()
-        exclusions, handout = plan.nodes.exclusions, plan.handout
+        exclusions = plan.nodes.exclusions
+        handout = plan.handout
         round = Round(self.local, parts, opened, base=base, members=members, handout=handout, exclusions=exclusions, held=is_held)
-        self._rounds[round.id], round.slice = round, search_slice
+        self._rounds[round.id] = round
+        round.slice = search_slice
         self.notes.keep(round.summary)
         if not is_held:
             self.groups.note_round(workload, opened, handout.marks)
@@ -478,9 +487,11 @@ class Coordinator:
     def _bind_accepted(self, shard: Shard, leaves: Sequence[WaitingLeaf]) -> Effects:
         """Begins to bind the leaves whose replicas still need a node."""
         effects: Effects = []
-        appends, by_winner = self._appends_of(shard), dict[bytes, list[WaitingLeaf]]()
+        appends = self._appends_of(shard)
+        by_winner = dict[bytes, list[WaitingLeaf]]()
         for waiting in leaves:
-            key, lease = waiting.key, self.leases.get(waiting.key)
+            key = waiting.key
+            lease = self.leases.get(waiting.key)
             is_free = (
                 (lease is None or (waiting.held and lease.moving)) and key not in appends and key not in self._signatures.keys
             )
@@ -594,7 +605,8 @@ class Coordinator:
 
     def _void_stale_rounds(self, shard: Shard) -> None:
         """Voids the rounds that were opened before another node appended."""
-        news, appends = self.shards.foreign_appends(shard), self._appends_of(shard)
+        news = self.shards.foreign_appends(shard)
+        appends = self._appends_of(shard)
         appends.foreign_appends = news
         void = [round for round in self._rounds.values() if round.shard == shard and round.base != news]
         hindered = self.shards.is_hindered(shard) and not appends.is_closed
@@ -702,7 +714,8 @@ class Coordinator:
         if workload is not None and self._reaches.try_other_reach(group, workload, RoundFailure(reason, message)):
             return []
         if (limit := group[0].limit) is not None and reason not in SAME_FOR_ALL_NODES:
-            reason, message = limit.reason, limit.message
+            reason = limit.reason
+            message = limit.message
         no_room = reason in (reasons.NO_NODE_FITS, reasons.CAPACITY_SHORT) and group[0].decisions and not group[0].refusal
         if reason == reasons.NO_NODE_FITS:
             reason, message = explain_no_room(group[0], message)
@@ -719,7 +732,8 @@ class Coordinator:
 
     def _circumstances(self, key: ReplicaKey) -> tuple[object, ...]:
         """Returns what the outcome of an attempt depends on, beside capacities: when it changes, trying again makes sense."""
-        parts, workload = self.local.epoch, find_workload(self.local.view, key.object_id)
+        parts = self.local.epoch
+        workload = find_workload(self.local.view, key.object_id)
         demand = find_demand(self.local.view, key.object_id, parts.key_epoch.epoch) if parts else None
         eligible_peers = frozenset(eligible_nodes(self.local.view, workload.envelope)) if workload else frozenset()
         watched = (

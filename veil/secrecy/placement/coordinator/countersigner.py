@@ -58,8 +58,10 @@ class Countersigner:
 
         ``after`` is the shard's last append that the leaves' coordinator has taken into account.
         """
-        term, hashes = self.local.ranking.term(), [hash_of(leaf) for leaf in leaves]
-        now, lease_s = self.local.now(), self.local.settings.lease_s
+        term = self.local.ranking.term()
+        hashes = [hash_of(leaf) for leaf in leaves]
+        now = self.local.now()
+        lease_s = self.local.settings.lease_s
         by_key = dict(zip(map(key_of, leaves), hashes, strict=True))
         may_replace = self.local.standby.stands and now >= self._began_s + lease_s
         vacant = [key for key in by_key if may_replace and not self.is_taken(key)]
@@ -88,7 +90,9 @@ class Countersigner:
         """Returns the opening if this node may sign the request. Raises Untrusted, FheUnavailable."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
-        shard, term, parts = Shard(opened.shard), Term(opened.term), self.local.parts_of(opened.epoch)
+        shard = Shard(opened.shard)
+        term = Term(opened.term)
+        parts = self.local.parts_of(opened.epoch)
         ranks = self.local.ranking.coordinators(shard, term)
         if not self.local.standby.signs() or parts is None:
             raise Untrusted("no state channel is in use, or this node does not have the round's key epoch")

@@ -99,7 +99,8 @@ class LeaseTable:
         lease = self._leases.get(key := key_of(renew.bound.leaf))
         if lease is not None and lease.peer == sender:
             self._forget_signed(key)
-            self._signed[key], self._opened[signed] = signed, renew
+            self._signed[key] = signed
+            self._opened[signed] = renew
         return renew
 
     def _forget_signed(self, key: ReplicaKey) -> None:
@@ -129,7 +130,8 @@ class LeaseTable:
 
     def _put(self, key: ReplicaKey, lease: Lease) -> None:
         """Sets the present lease. Another holder that was heard before may run on until it says that it has stopped."""
-        before, self._leases[key] = self._leases.get(key), lease
+        before = self._leases.get(key)
+        self._leases[key] = lease
         if isinstance(lease.bound, Bound) or self.given_up.get(key) == hash_of(lease.bound.leaf):
             self.given_up.pop(key, None)
         if before is not None and before.renewed and before.peer != lease.peer:
@@ -163,7 +165,8 @@ class LeaseTable:
         A known lease needs none to begin or to end. A node without a key epoch cannot check any, and places nothing.
         An excluded node's replica of an old template never begins to count: the gate would not show it to the controller.
         """
-        local, leaf = self.local, renew.bound.leaf
+        local = self.local
+        leaf = renew.bound.leaf
         current = self._leases.get(key_of(leaf))
         is_known = current is not None and current.bound.leaf == leaf
         if is_known and renew.status.reason == reasons.STOPPED:
@@ -185,7 +188,8 @@ class LeaseTable:
         key = key_of(renew.bound.leaf)
         if not acting or not is_bound(self.local, renew.bound):
             return RenewReply(keep=True)
-        workload, reason = find_workload(self.local.view, key.object_id), self._unwanted_reason(key)
+        workload = find_workload(self.local.view, key.object_id)
+        reason = self._unwanted_reason(key)
         if workload is not None and key.generation < workload.generation and key not in self._leases:
             reason = reasons.RETIRED
         elif self._is_outranked(self._leases.get(key), renew.bound):
@@ -194,8 +198,10 @@ class LeaseTable:
 
     def record_renewal(self, sender: PeerId, renew: Renew) -> bool:
         """Records a renewal. False if it is forged, is from an earlier holder, or has a leaf that does not count here."""
-        bound, key = renew.bound, key_of(renew.bound.leaf)
-        current, stopped = self._leases.get(key), renew.status.reason == reasons.STOPPED
+        bound = renew.bound
+        key = key_of(renew.bound.leaf)
+        current = self._leases.get(key)
+        stopped = renew.status.reason == reasons.STOPPED
         if bound.leaf.peer != sender or not self._is_bound(current, bound):
             return False
         same = current if current is not None and current.bound.leaf == bound.leaf else None
@@ -245,7 +251,8 @@ class LeaseTable:
         if current is not None and self._is_outranked(current, renew.bound):
             runs_on = renew.moving and not current.could_start
             return RenewReply(keep=runs_on, reason="" if runs_on else reasons.SUPERSEDED)
-        shard, holder = Shard(renew.bound.shard), PeerId(renew.bound.leaf.peer)
+        shard = Shard(renew.bound.shard)
+        holder = PeerId(renew.bound.leaf.peer)
         informed = informed or self.knows_for(shard, holder)
         if not (heard or self._is_bound(current, renew.bound)):
             return RenewReply(keep=True)
@@ -344,7 +351,8 @@ class LeaseTable:
 
         Every tick calls it, so it scans all leases only twice in ``lease_s``.
         """
-        now, half_s = self.local.now(), self.local.settings.lease_s / 2
+        now = self.local.now()
+        half_s = self.local.settings.lease_s / 2
         if now >= self._late_until_s:
             silent = {
                 key for key, others in self._earlier.items() if any(now - lease.heard_s >= half_s for lease in others.values())

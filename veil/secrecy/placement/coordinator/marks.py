@@ -77,15 +77,18 @@ class MarkReading:
         evaluation = Digest(next(iter(answers.values())).partial.evaluation)
         if self._quorum and evaluation != self._evaluation:
             raise DecryptionDisputed("the enlarged quorum decrypted another result", hint="decide again")
-        self._answers, self._evaluation = answers, evaluation
+        self._answers = answers
+        self._evaluation = evaluation
         opened = self._parts.combiner.open_rows(quorum, partials_of(answers), 1)
         self.liars |= set(opened.liars)
         self.some_node_fits |= opened.bits == [0]
         if not self.some_node_fits:
             return []
         needing = {*self._silent, *self._disputing} if self._quorum else set(self._question.committed)
-        self._quorum, self._disputing = quorum, set()
-        self._handed_s = self._sent_s = self.local.now()
+        self._quorum = quorum
+        self._disputing = set()
+        self._handed_s = self.local.now()
+        self._sent_s = self._handed_s
         self._silent = {
             peer: self._send_boxes(peer, index) for index, peer in enumerate(self._question.committed) if peer in needing
         }

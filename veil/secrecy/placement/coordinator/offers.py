@@ -66,7 +66,8 @@ class Offers:
             offers = self._deal(free)
         else:
             room = self._room(free[0])
-            offers, self._waiting = {free[0]: self._waiting[:room]}, self._waiting[room:]
+            offers = {free[0]: self._waiting[:room]}
+            self._waiting = self._waiting[room:]
         self._open |= {peer: tuple(replicas) for peer, replicas in offers.items()}
         return [(peer, self._open[peer]) for peer in offers]
 
@@ -114,7 +115,8 @@ class OffersApart(Offers):
         self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner, skipped: Collection[PeerId], tally: Tally
     ) -> None:
         super().__init__(order, replicas, manner, skipped)
-        drawn, exposed = [peer for peer in order if peer not in skipped], tally.exposed
+        drawn = [peer for peer in order if peer not in skipped]
+        exposed = tally.exposed
         self._order = [peer for place, peer in enumerate(drawn) if place < len(replicas) or peer not in exposed]
         self._nodes_max = shown_max(len(replicas))
         self._tally = tally
@@ -130,7 +132,8 @@ class OffersApart(Offers):
         return offers
 
     def _allowed_nodes(self, free: Sequence[PeerId], offered: Mapping[PeerId, Sequence[int]]) -> list[PeerId]:
-        barred, asked = self._tally.barred_nodes(self._taken, _count_by_node(offered)), {*self._taken, *offered}
+        barred = self._tally.barred_nodes(self._taken, _count_by_node(offered))
+        asked = {*self._taken, *offered}
         may_ask_more = len(asked) < self._nodes_max
         roomy = [peer for peer in free if len(offered.get(peer, ())) < self._room(peer)]
         return [peer for peer in roomy if peer not in barred and (self._manner.again if peer in asked else may_ask_more)]
@@ -152,7 +155,8 @@ class OffersToData(Offers):
         offers: dict[PeerId, list[int]] = {}
         for peer in free:
             if replicas := self._with_data_on(peer)[: self._room(peer)]:  # a short place may name two nodes
-                offers[peer], self._waiting = replicas, [other for other in self._waiting if other not in replicas]
+                self._waiting = [other for other in self._waiting if other not in replicas]
+                offers[peer] = replicas
         return offers
 
     def _with_data_on(self, peer: PeerId) -> list[int]:
@@ -192,7 +196,8 @@ class Handout:
         stepped back after its turn, because that node has the worst score. But an exact circuit that has used all its marks may
         have left out a node whose turn it is. Nodes that stepped back then wait for a decision with more marks.
         """
-        taken, refused = self.progress.taken, self.progress.refused
+        taken = self.progress.taken
+        refused = self.progress.refused
         if not self.manner.spread:
             return Offers(marked, replicas, self.manner, refused)
         order = sorted(marked, key=lambda peer: taken.get(peer, 0))

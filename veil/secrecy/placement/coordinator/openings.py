@@ -69,7 +69,8 @@ class RoundOpenings:
         self, group: list[BacklogEntry], epoch: KeyEpoch, workload: AnchoredWorkload, holders: Mapping[int, PeerId]
     ) -> RoundPlan | RoundObstacle:
         """Returns the next round about ``group``, which are replicas of ``workload``."""
-        view, profile = self.local.view, self.local.view.policy().profile
+        view = self.local.view
+        profile = self.local.view.policy().profile
         if not (eligible_peers := eligible_nodes(view, workload.envelope)):
             requirement = "has its datasets and matches" if workload.envelope.datasets else "matches"
             no_candidates = reasons.NO_CANDIDATES, f"no Active node {requirement} what its placement asks for"
@@ -82,7 +83,8 @@ class RoundOpenings:
             map(self.local.is_gone, eligible_peers.difference(holders.values(), unreached))
         ):
             return NO_NODE_LACKS
-        absent, places_max = self._exclusions(group[0], eligible_peers - unreached), draws.places_max(epoch, profile)
+        absent = self._exclusions(group[0], eligible_peers - unreached)
+        places_max = draws.places_max(epoch, profile)
         if unreached:
             absent = [Exclusion(peer=min(unreached), reason=reach.value), *absent][:CANDIDATES_MAX]
         exact = len(eligible_peers) >= EXACT_MIN and any(circuit.exact for circuit in epoch.circuits)
@@ -115,8 +117,11 @@ class RoundOpenings:
 
     def make(self, plan: RoundPlan, demand: DemandEnvelope) -> tuple[Open, Slice]:
         """Returns the opening, and where its candidates stand in the search for room."""
-        view, workload, term = self.local.view, plan.workload, self.local.ranking.term()
-        replicas, places = tuple(entry.wanted.replica for entry in plan.group), plan.circuit.candidates
+        view = self.local.view
+        workload = plan.workload
+        term = self.local.ranking.term()
+        replicas = tuple(entry.wanted.replica for entry in plan.group)
+        places = plan.circuit.candidates
         candidate_draws = draws.CandidateDraws(
             view=view, workload=workload, term=term, able=plan.nodes.asked, places=places, replicas=replicas
         )
@@ -153,7 +158,9 @@ class RoundOpenings:
 
     def keeps_company(self, plan: RoundPlan, opened: Open) -> bool:
         """True if members will hold that enough nodes of other organisations are asked together, as far as this node can tell."""
-        view, asked, certain = self.local.view, map(PeerId, opened.candidates), self._certainly_excluded(plan.nodes.exclusions)
+        view = self.local.view
+        asked = map(PeerId, opened.candidates)
+        certain = self._certainly_excluded(plan.nodes.exclusions)
         places_max = draws.places_max(plan.epoch, view.policy().profile)
         return not isinstance(opened, DrawnOpen) or keeps_company(view, plan.workload, asked, certain, most=places_max)
 

@@ -47,16 +47,19 @@ class Reaches:
         is_own_first = self._wants_own_first(group, workload) and self._narrows(workload, RoundReach.ALL, RoundReach.OWN)
         for entry in group:
             entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL
-            entry.optimistic, entry.began_at_home = entry.optimistic or is_own_first, is_own_first
+            entry.optimistic = entry.optimistic or is_own_first
+            entry.began_at_home = is_own_first
 
     def take_back(self, group: Sequence[BacklogEntry]) -> None:
         """Undoes :meth:`begin` while the round waits for its turn, so that replicas which are wanted meanwhile join it."""
         for entry in group:
-            entry.reach, entry.optimistic = None, entry.optimistic and not entry.began_at_home
+            entry.reach = None
+            entry.optimistic = entry.optimistic and not entry.began_at_home
 
     def try_other_reach(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload, failure: RoundFailure) -> bool:
         """Makes ``group`` due at once with another reach, and returns True, if that may end differently."""
-        reach, limit = group[0].reach, group[0].limit
+        reach = group[0].reach
+        limit = group[0].limit
         if reach is RoundReach.OWN and limit is None and failure.reason not in SAME_FOR_ALL_NODES:
             self._backlog.change_reach(group, RoundReach.ALL, None)
             return True
@@ -72,7 +75,8 @@ class Reaches:
 
     def _wants_own_first(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload) -> bool:
         """True if the owner's nodes are asked first. Not so if rules or data choose the node, or the replicas waited for room."""
-        envelope, steering = workload.envelope, workload.envelope.steering
+        envelope = workload.envelope
+        steering = workload.envelope.steering
         if not self.local.view.policy().own_nodes_first or envelope.policy != "BinPack" or group[0].optimistic:
             return False
         return not (envelope.apart or steering.every_node or all(steering.place(entry.wanted.replica) for entry in group))

@@ -151,7 +151,8 @@ class WholeReading:
 
     def _proof(self, opened: Opened, place: int) -> DecisionProof:
         honest = {member: answer.signed for member, answer in self._answers.items() if member not in opened.liars}
-        signed_open, signed_inputs = self._question.signed_open, self._question.signed_inputs
+        signed_open = self._question.signed_open
+        signed_inputs = self._question.signed_inputs
         return DecisionProof(
             signed_open, signed_inputs, tuple(honest), tuple(honest.values()), self._first_answer.result, place, opened.checked
         )

@@ -40,7 +40,8 @@ class RollCall:
 
     def update_gone(self, *, cut_off: bool) -> None:
         """Notes which nodes are gone. No node counts as gone to a node that is cut off itself."""
-        now, before = self.local.now(), {} if cut_off else self._gone_since_s
+        now = self.local.now()
+        before = {} if cut_off else self._gone_since_s
         gone = filter(self.local.liveness.is_gone, self._roll())
         self._gone_since_s = {peer: before.get(peer, now) for peer in gone if peer != self.local.peer}
 
@@ -49,7 +50,8 @@ class RollCall:
 
         ``ends``: the last append that was seen of each.
         """
-        now, again_s = self.local.now(), self.local.settings.bound_retry_s
+        now = self.local.now()
+        again_s = self.local.settings.bound_retry_s
         due = [shard for shard in ends if now - self._asked_s.get(shard, float("-inf")) >= again_s]
         questions: dict[PeerId, list[ShardEnd]] = {}
         for shard in due:
@@ -74,6 +76,8 @@ class RollCall:
 
         This node is among them: it may have renewed what it holds only with the coordinators before it.
         """
-        present, now, lease_s = self._present.get(shard, set()), self.local.now(), self.local.settings.lease_s
+        present = self._present.get(shard, set())
+        now = self.local.now()
+        lease_s = self.local.settings.lease_s
         nodes = dict.fromkeys((self.local.peer, *self._roll()))
         return [peer for peer in nodes if peer not in present and now - self._gone_since_s.get(peer, now) < lease_s]

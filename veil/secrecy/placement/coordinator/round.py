@@ -172,7 +172,8 @@ class Round:
         """Returns and forgets the leaves that were accepted since the last call."""
         if self._offering is None:
             return []
-        leaves, self._offering.accepted = self._offering.accepted, []
+        leaves = self._offering.accepted
+        self._offering.accepted = []
         return leaves
 
     def start(self) -> Effects:
@@ -242,7 +243,8 @@ class Round:
         }
         disputed = frozenset(map(PeerId, left_out.get(withheld.reason, frozenset()) & frozenset(withheld.peers)))
         if blamed or disputed or not (previous.without or previous.disputed):
-            without, disputed = (*previous.without, *blamed), previous.disputed | disputed
+            without = (*previous.without, *blamed)
+            disputed = previous.disputed | disputed
             self._objection = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
         return self._consider_answers()
 
@@ -373,7 +375,8 @@ class Round:
         """Has the members that answered try the missing ones themselves, if the decision would be unchecked without these."""
         if self.phase is not Phase.RELEASING or self.local.now() < self._inquire_s:
             return []
-        quorum, self._inquire_s = self._quorum, float("inf")
+        quorum = self._quorum
+        self._inquire_s = float("inf")
         if self._signed_request is None or not quorum.missing or quorum.may_enlarge or not self._could_be_checked():
             return []
         self._inquiry_s = self.local.settings.silence_s + self.local.settings.commit_s
@@ -466,8 +469,10 @@ class Round:
     def _begin_offers(self) -> Effects:
         self._record_step("decided")
         offers = self._current_reading.offers(self.handout, [key.replica for key in self.keys])
-        committee, proofs = self.parts.key_epoch.committee, self._current_reading.chosen_nodes()
-        self.phase, self._offering = Phase.OFFERING, Offering(self.local, committee, self.open, proofs, offers, held=self.held)
+        committee = self.parts.key_epoch.committee
+        proofs = self._current_reading.chosen_nodes()
+        self._offering = Offering(self.local, committee, self.open, proofs, offers, held=self.held)
+        self.phase = Phase.OFFERING
         return self._in_offering(Offering.make_offers)
 
     def _in_offering(self, step: Callable[[Offering], Effects]) -> Effects:
@@ -477,7 +482,8 @@ class Round:
             return []
         effects = step(offering)
         if (keep := self._keep_transcript()) != self._last_kept:
-            self._last_kept, effects = keep, [keep, *effects]
+            self._last_kept = keep
+            effects = [keep, *effects]
         if not offering.offers.is_over:
             return effects
         if offering.offers.unplaced:
@@ -503,7 +509,8 @@ class Round:
             if self.liars:
                 log.error("round %s: wrong partial decryptions by committee members %s", self.name, list(self.liars))
             metrics.ROUNDS.labels("coordinator", outcome).inc()
-            self.summary.outcome, self.summary.message = outcome, self.failure.message if self.failure else ""
+            self.summary.outcome = outcome
+            self.summary.message = self.failure.message if self.failure else ""
             took_s = self.local.now() - self._opened_s
             traces.round_ended(
                 self.summary.round,

@@ -167,7 +167,8 @@ class Shards:
         for shard, watch in self._watches.items():
             acts = is_able and shard in self._above and self._should_act(self._above[shard], now)
             if acts and watch.acting_since_s is None:
-                watch.acting_since_s, watch.acting_since_block = now, self.local.view.finality("latest")
+                watch.acting_since_block = self.local.view.finality("latest")
+                watch.acting_since_s = now
                 self.listen(shard)
             elif not acts:
                 watch.acting_since_s = None
@@ -177,14 +178,16 @@ class Shards:
         """Listens until every holder was heard: for a lease at most, and not at all where no other node could hold anything."""
         self._roll.begin(shard)
         lease_s = self.local.settings.lease_s if self._roll.has_others() else 0.0
-        watch, now = self._watches[shard], self.local.now()
+        watch = self._watches[shard]
+        now = self.local.now()
         if now >= watch.listen_until_s:
             watch.hindered_since_s = float("inf")
         watch.listen_until_s = now + lease_s
 
     def is_hindered(self, shard: Shard) -> bool:
         """True if another node appends so often that this node, which coordinates the shard, only ever listens."""
-        watch, now = self._watches[shard], self.local.now()
+        watch = self._watches[shard]
+        now = self.local.now()
         return self.is_acting(shard) and now < watch.listen_until_s and now - watch.hindered_since_s > self.local.settings.lease_s
 
     def _should_act(self, above: tuple[PeerId, ...], now: float) -> bool:

@@ -66,7 +66,8 @@ class Countersignatures:
 
         Returns nothing when they have to be appended.
         """
-        proof, others = group[0].accepted.proof, self.possible_signers(shard)
+        proof = group[0].accepted.proof
+        others = self.possible_signers(shard)
         if not others or proof is None or isinstance(proof, TakeoverProof):
             return []
         leaves = tuple(waiting.accepted.leaf for waiting in group)
@@ -74,7 +75,8 @@ class Countersignatures:
         if statement is None:
             return []
         request = proof.countersign(leaves, after)
-        hashes, until_s = [hash_of(leaf) for leaf in leaves], self.local.now() + self.local.settings.countersign_s
+        hashes = [hash_of(leaf) for leaf in leaves]
+        until_s = self.local.now() + self.local.settings.countersign_s
         self._requests[Digest(statement.root)] = _SignatureRequest(
             dict(enumerate(group)), hashes, statement, self.local.sign(statement), until_s
         )

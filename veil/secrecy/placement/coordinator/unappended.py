@@ -28,7 +28,8 @@ class UnappendedLeaves:
 
     def overdue_shards(self) -> set[Shard]:
         """Returns the shards whose signed leaves have to be appended now. Once signing has ended, that is all that have any."""
-        has_signing_ended, given_up = not self.local.standby.signs(), self._leases.given_up
+        has_signing_ended = not self.local.standby.signs()
+        given_up = self._leases.given_up
         return {
             Shard(bound.shard)
             for bound in self._leases.unappended_proofs()
@@ -42,7 +43,8 @@ class UnappendedLeaves:
         """
         if not self._shards.is_acting(shard) or not self._shards.may_place(shard, 0):
             return []
-        expires_s, news = self.local.wall_s() + APPEND_S, self._shards.foreign_appends(shard)
+        expires_s = self.local.wall_s() + APPEND_S
+        news = self._shards.foreign_appends(shard)
         return [
             WaitingLeaf(Accepted(bound.leaf, expires_s, proof=None, signed=bound), news)
             for bound in self._leases.unappended_proofs()

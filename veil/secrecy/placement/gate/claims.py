@@ -51,7 +51,8 @@ def workload_of(view: ClusterView, object_id: bytes) -> Envelope | None:
 
 def is_listed(view: ClusterView, peer: bytes, object_id: bytes) -> bool:
     """True if ``peer`` is a member that the owner's present list of organisations admits. A deleted workload has no list."""
-    node, workload = view.nodes().members.get(PeerId(peer)), workload_of(view, object_id)
+    node = view.nodes().members.get(PeerId(peer))
+    workload = workload_of(view, object_id)
     return node is not None and (workload is None or is_among(node, organisations_for(view, workload)))
 
 
@@ -92,7 +93,8 @@ def is_proven(local: Local, claim: ReplicaClaim) -> bool:
 
 def is_plausible(local: Local, bound: AnyBound) -> bool:
     """True if a round can have made the leaf, as far as the chain shows, and its node passes :func:`is_listed`."""
-    view, leaf = local.view, bound.leaf
+    view = local.view
+    leaf = bound.leaf
     row = view.object(WORKLOAD, ObjectId(leaf.object_id))
     if row is None or envelope_of(row) is None or not 0 < leaf.generation <= row.template_generation:
         return False

@@ -31,10 +31,12 @@ class Contests:
 
     def is_confirmed(self, leaf: Leaf) -> bool:
         """True if a threshold of the committee has just confirmed ``leaf``. The first call queues the question."""
-        now, contest = self.local.now(), self._contests.get(leaf)
+        now = self.local.now()
+        contest = self._contests.get(leaf)
         if contest is None or now >= contest.until_s:
             question = HolderQuestion(leaf=leaf, nonce=self.local.random.bytes(16))
-            contest = self._contests[leaf] = _Contest(question, now + ANSWER_RENEWALS * self.local.settings.renew_s)
+            contest = _Contest(question, now + ANSWER_RENEWALS * self.local.settings.renew_s)
+            self._contests[leaf] = contest
         if self.local.epoch is None:
             return False
         epoch = self.local.epoch.key_epoch
@@ -51,6 +53,7 @@ class Contests:
         effects: Effects = []
         for contest in self._contests.values():
             if not contest.is_sent:
-                contest.is_sent, question = True, self.local.sign(contest.question)
+                question = self.local.sign(contest.question)
+                contest.is_sent = True
                 effects += [Send(member, question) for member in sorted(self.local.committee())]
         return effects

@@ -86,11 +86,13 @@ class HolderGate:
 
     def review(self, *, view_changed: bool) -> tuple[list[ReplicaKey], list[ReplicaKey]]:
         """Drops and returns the holders that have long been silent, and those whose claims have ceased to count."""
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if not view_changed and now < self._review_s:
             return [], []
         self._review_s = now + settings.lease_s
-        silent, revoked = [], []
+        silent = []
+        revoked = []
         for key, admission in self._admitted.items():
             if now - admission.heard_s >= SILENT_LEASES * settings.lease_s:
                 silent.append(key)
@@ -105,7 +107,9 @@ class HolderGate:
 
         A known holder also counts while this node loads its first key epoch, and while its deleted workload ends.
         """
-        local, leaf, admission = self.local, claim.leaf, self._admitted.get(key)
+        local = self.local
+        leaf = claim.leaf
+        admission = self._admitted.get(key)
         is_known = admission.claim.leaf == leaf if admission else self._before_restart.get(key) == hash_of(leaf)
         is_sound = admission is not None and admission.claim.bound == claim.bound
         if leaf.peer not in local.view.nodes().members or not is_bound(local, claim.bound, sound=is_sound):

@@ -76,10 +76,12 @@ def _is_admissible(local: Local, bound: Bound) -> bool:
     A coordinator can append what no round decided. Later changes of a namespace's list move no replica, so they do not count.
     Where leaves are always signed first, the append can be half a day later, so there only the workload's own list counts.
     """
-    view, object_id = local.view, ObjectId(bound.leaf.object_id)
+    view = local.view
+    object_id = ObjectId(bound.leaf.object_id)
     if bound.shard != shard_of(object_id):
         return False
-    workload, log_row = find_workload(view, object_id), view.log_at(bound.shard, bound.sequence)
+    workload = find_workload(view, object_id)
+    log_row = view.log_at(bound.shard, bound.sequence)
     if workload is None or workload.generation != bound.leaf.generation or log_row is None:
         return True
     organisations = organisations_for(view, workload.envelope, before=0 if always_signs(view) else log_row.block)
@@ -114,7 +116,8 @@ def _terms_valid(local: Local, signed: Countersigned) -> int:
 
 def is_signed(local: Local, signed: Countersigned, *, sound: bool = False) -> bool:
     """True if two of the shard's coordinators in that term have signed it, however long ago. ``sound``: see :func:`is_bound`."""
-    shard, term = Shard(signed.shard), Term(signed.term)
+    shard = Shard(signed.shard)
+    term = Term(signed.term)
     return (
         shard == shard_of(ObjectId(signed.leaf.object_id))
         and all(local.ranking.may_have_signed(PeerId(signer), shard, term) for signer in signed.signers)

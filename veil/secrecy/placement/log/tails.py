@@ -69,7 +69,8 @@ class LogTails:
     def advance(self, shard: Shard) -> LogTail:
         """Returns the shard's tail, advanced to the view's end."""
         if shard not in self._tails:
-            self._tails[shard], self._new_appends[shard] = LogTail(self._view, shard), 0
+            self._tails[shard] = LogTail(self._view, shard)
+            self._new_appends[shard] = 0
             self._tails[shard].advance()
         else:
             self._new_appends[shard] += sum(self._counts(row) for row in self._tails[shard].advance())

@@ -95,7 +95,8 @@ def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
 def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:
     """Returns a takeover, and an equivalent opening whose one candidate is its node. Raises SignatureInvalid, WireInvalid."""
     takeover = open_signed(signed, cluster, Takeover)
-    nodes, leaves = {place.leaf.peer for place in takeover.places}, {hash_of(place.leaf) for place in takeover.places}
+    nodes = {place.leaf.peer for place in takeover.places}
+    leaves = {hash_of(place.leaf) for place in takeover.places}
     if len(nodes) > 1 or not len(leaves) == len(takeover.places) == len(set(takeover.replicas)) == len(takeover.replicas):
         raise WireInvalid("a takeover needs one place for each replica, all on one node")
     return takeover, Open(

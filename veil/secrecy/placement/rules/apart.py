@@ -73,7 +73,8 @@ class DomainRule:
         """
         if self.rule.preferred and not self.narrows:
             return set()
-        accepted, names = self.counts_with(taken), set(self.domains.values())
+        accepted = self.counts_with(taken)
+        names = set(self.domains.values())
         with_offers = accepted + _by_domain(self.domains, offered)
         skew = self.rule.max_skew or int(self.rule.preferred)
         if not skew:
@@ -160,7 +161,8 @@ class Tally:
 
     def exclusions(self, asked: Collection[PeerId]) -> list[Exclusion]:
         """Returns one exclusion for each organisation and region that has its share and a node among ``asked``."""
-        exclusions, remaining = [], set(asked)
+        exclusions = []
+        remaining = set(asked)
         for domain_rule in self.rules:
             if not domain_rule.narrows:
                 continue

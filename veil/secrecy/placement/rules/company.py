@@ -77,13 +77,15 @@ def enough_strangers_answer(
 def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId], least: int) -> bool:
     """True if no stranger is chosen, or at least ``least``, or all askable ones. Relatives count only among themselves."""
     if chosen - relatives:
-        chosen, askable = chosen - relatives, askable - relatives
+        chosen = chosen - relatives
+        askable = askable - relatives
     return not chosen or len(chosen) >= min(least, len(askable))
 
 
 def relatives_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
     """Returns the nodes that count for the workload's organisation, whichever account operates them."""
-    rows, own = view.nodes(), view.asker(object_id).organisations
+    rows = view.nodes()
+    own = view.asker(object_id).organisations
     return set(rows.derived(("relatives", own), lambda: frozenset(row.peer for row in rows if row.organisation in own)))
 
 
@@ -109,7 +111,8 @@ def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> 
 def permissions_of(view: ClusterView, workload: AnchoredWorkload, peers: Iterable[PeerId]) -> frozenset[tuple[object, ...]]:
     """Returns each of ``peers`` with what it publicly permits the workload: to leave data, and to use parts of its machine."""
     strangers = strangers_of(view, workload.object_id) if workload.envelope.steering.leaves_data else set()
-    rows, permissions = view.nodes().by_peer, set[tuple[object, ...]]()
+    rows = view.nodes().by_peer
+    permissions = set[tuple[object, ...]]()
     for peer in peers:
         offers = info.offers if (info := rows[peer].info) is not None else NodeOffers()
         permissions.add((peer, peer not in strangers, offers.network, offers.pid, offers.ipc, offers.nfs, offers.ports))

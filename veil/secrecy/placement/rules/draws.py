@@ -96,10 +96,14 @@ class CandidateDraws:
         company = [peer for peer in strangers if peer not in relatives] or strangers
         spare = self.places - min(self.view.policy().min_candidates, self.places, len(company))
         data_nodes = self.with_data()[:spare]
-        spare, width, taken = spare - len(data_nodes), self.places - len(data_nodes), {*company, *data_nodes}
+        spare = spare - len(data_nodes)
+        width = self.places - len(data_nodes)
+        taken = {*company, *data_nodes}
         others = [peer for peer in order if peer not in taken] if spare else []
         count = max(1, math.ceil((len(company) + len(others)) / max(1, width)), math.ceil(len(others) / max(1, spare)))
-        ranks, slices, begin = {peer: rank for rank, peer in enumerate(order)}, [], 0
+        ranks = {peer: rank for rank, peer in enumerate(order)}
+        slices = []
+        begin = 0
         for number in range(count):
             share = others[number * len(others) // count : (number + 1) * len(others) // count]
             size = min(len(company), width - len(share))
@@ -126,7 +130,8 @@ class CandidateDraws:
 
     def _strangers(self, order: Sequence[PeerId]) -> list[PeerId]:
         """Returns the strangers in ``order``, those of other organisations first."""
-        strangers, relatives = strangers_of(self.view, self.workload.object_id), relatives_of(self.view, self.workload.object_id)
+        strangers = strangers_of(self.view, self.workload.object_id)
+        relatives = relatives_of(self.view, self.workload.object_id)
         return sorted((peer for peer in order if peer in strangers), key=relatives.__contains__)
 
 
@@ -165,7 +170,8 @@ def read_result(opened: Open, result: bytes) -> tuple[Places, bytes]:
     """Returns the places, and the ciphertexts, in what members sign as the result. Raises CiphertextInvalid."""
     if not isinstance(opened, DrawnOpen):
         return Places(tuple(map(PeerId, opened.candidates))), result
-    lot, ciphertexts = result[:LOT_BYTES], result[LOT_BYTES:]
+    lot = result[:LOT_BYTES]
+    ciphertexts = result[LOT_BYTES:]
     if len(lot) < LOT_BYTES:
         raise CiphertextInvalid("the result lacks the order of its candidates", hint="send the result unchanged")
     return Places(_by_lot(opened, lot), lot), ciphertexts

@@ -80,10 +80,12 @@ def find_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnv
 
 def find_workload_in_epoch(view: ClusterView, object_id: ObjectId, epoch: int) -> AnchoredWorkload | None:
     """Returns what :func:`find_workload` does, with an envelope that names the sealed parts for the committee of ``epoch``."""
-    workload, demand = find_workload(view, object_id), find_demand(view, object_id, epoch)
+    workload = find_workload(view, object_id)
+    demand = find_demand(view, object_id, epoch)
     if workload is None or demand is None or demand.resources != workload.envelope.resources:
         return workload
-    resources, template = demand.shared_resources or workload.envelope.resources, workload.envelope.template
+    resources = demand.shared_resources or workload.envelope.resources
+    template = workload.envelope.template
     envelope = structs.replace(workload.envelope, resources=resources, template=template and (demand.shared_template or template))
     return replace(workload, envelope=envelope)
 
@@ -118,7 +120,9 @@ def selected_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation
     labels, an administrator must vouch for all labels that the node has. They belong to the organisations that may run it.
     """
     organisations = () if of_any_organisation else organisations_for(view, envelope)
-    rows, labels, tolerations = view.nodes(), envelope.selected_labels, envelope.tolerations
+    rows = view.nodes()
+    labels = envelope.selected_labels
+    tolerations = envelope.tolerations
 
     def select() -> Iterator[PeerId]:
         active = (row for row in rows if row.proven and row.status == ACTIVE and row.down_incarnation is None)

@@ -57,7 +57,8 @@ def read_part(cluster: ClusterId, epoch: KeyEpoch, signed: Signed) -> tuple[Mark
 def read_parts(cluster: ClusterId, epoch: KeyEpoch, parts: Sequence[Signed]) -> tuple[MarkName, dict[int, bytes]]:
     """Returns the mark that all ``parts`` belong to, and their partials by member. Raises Untrusted."""
     decoded = [read_part(cluster, epoch, signed) for signed in parts]
-    names, partials = {name for name, _ in decoded}, {part.member: part.partial for _, part in decoded}
+    names = {name for name, _ in decoded}
+    partials = {part.member: part.partial for _, part in decoded}
     if len(names) != 1 or len(partials) != len(parts):
         raise Untrusted("the parts are repeated, or belong to different rounds, quorums or candidates")
     return names.pop(), partials

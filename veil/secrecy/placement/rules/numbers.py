@@ -19,6 +19,7 @@ def is_above(workload: AnchoredWorkload, key: ReplicaKey) -> bool:
 
 def may_stay_above(workload: AnchoredWorkload) -> bool:
     """True if the workload may keep replicas with numbers beyond its count: it wants replicas, and does not go by number."""
-    envelope, steering = workload.envelope, workload.envelope.steering
+    envelope = workload.envelope
+    steering = workload.envelope.steering
     by_number = steering.ordered or steering.parallelism is not None or is_group(envelope)
     return envelope.replicas > 0 and not by_number

@@ -83,10 +83,12 @@ class Ranking:
         return tuple(reserves)
 
     def _first_ranks(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
-        members, seed = self._view.term_members(term), self._view.term_seed(term)
+        members = self._view.term_members(term)
+        seed = self._view.term_seed(term)
         cached = self._coordinators.get((shard, term))
         if cached is None or not members or cached[0] is not members or cached[1] != seed:
-            cached = self._coordinators[shard, term] = (members, seed, self.ranks(shard, term)[:COORDINATORS])
+            cached = (members, seed, self.ranks(shard, term)[:COORDINATORS])
+            self._coordinators[shard, term] = cached
         return cached[2]
 
     def may_coordinate(self, peer: PeerId, shard: Shard, term: Term) -> bool:

@@ -44,7 +44,8 @@ class Rooms:
     def of_workload(self, workload: ObjectId, *, besides: ReplicaKey | None = None) -> Room:
         """Returns the room for one more replica of ``workload``, as if the guest ``besides`` had no promise."""
         traits = self.local.traits
-        share, borrower = traits.share(), traits.borrower(workload)
+        share = traits.share()
+        borrower = traits.borrower(workload)
         if borrower == OWNER:
             return self.of_owner()
         share = share and self._without_data_of(workload, share)
@@ -71,7 +72,8 @@ class Rooms:
 
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float) -> bool:
         """Promises ``figures`` to a replica for ``ttl_s``. False if its room does not have them."""
-        share, room = self.local.traits.share(), self.of_workload(key.object_id, besides=key)
+        share = self.local.traits.share()
+        room = self.of_workload(key.object_id, besides=key)
         quota = self._quota_left(self._borrower(key.object_id), key)
         if room.closed or (quota is not None and not figures.fits(quota)):
             return False
@@ -104,7 +106,8 @@ class Rooms:
         return _as_closed(room) if share.closed or share.is_disk_short or share.is_empty else room
 
     def _of_owner(self, share: LentShare, promises: _Promises) -> Room:
-        room, own = self._whatever_is_free(_unused_share(share, promises)), sum(holder == OWNER for holder, _ in promises)
+        room = self._whatever_is_free(_unused_share(share, promises))
+        own = sum(holder == OWNER for holder, _ in promises)
         is_full = share.instances_max > 0 and own >= share.instances_max - share.guests_max
         return replace(room, total=room.total.without(share.size), full=room.full or is_full)
 

@@ -34,7 +34,8 @@ class SigningTimes:
 
     def refresh(self) -> bool:
         """Asks whether the chain stands, and returns True if that has changed."""
-        stood, self.stands = self.stands, self._chain_stands()
+        stood = self.stands
+        self.stands = self._chain_stands()
         if stood or self.stands:
             self._stood_s = self._clock.monotonic_s()
         return stood != self.stands

@@ -17,7 +17,8 @@ class AcknowledgedRecords:
         return effect.record.number if _name_of(effect) in self._at_s else effect.record
 
     def add(self, effect: SendStatus) -> None:
-        now, lease_s = self.local.now(), self.local.settings.lease_s
+        now = self.local.now()
+        lease_s = self.local.settings.lease_s
         self._at_s[_name_of(effect)] = now
         if now >= self._sweep_s:
             self._sweep_s = now + lease_s

@@ -49,7 +49,8 @@ class StatusInbox:
 
     def keep(self, sender: PeerId, record: StatusRecord) -> bool:
         """Keeps a record that the caller has accepted. False if there is no room for it."""
-        state, topic = self._senders.setdefault(sender, _Sender()), topic_of(record)
+        state = self._senders.setdefault(sender, _Sender())
+        topic = topic_of(record)
         if topic in state.newest:
             state.records.pop(state.newest.pop(topic)[0], None)
         if len(state.newest) >= RECORDS_MAX or record.number in state.records:
@@ -64,7 +65,8 @@ class StatusInbox:
         return holder in self._senders and (key, True) in self._senders[holder].newest
 
     def sweep(self) -> None:
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if now < self._sweep_s:
             return
         self._sweep_s = now + settings.renew_s

@@ -39,7 +39,8 @@ class SignedRenewals:
     def __init__(self, mesh: Mesh, roles: StatusRoles, perform: Callable[[Effects], None]) -> None:
         self._mesh = mesh
         self._roles = roles
-        self._local = local = roles.local
+        local = roles.local
+        self._local = local
         self._perform = perform
         self._sign = lru_cache(maxsize=HELD_MAX)(local.sign)
         self._refused_s: dict[tuple[PeerId, str], float] = {}
@@ -52,7 +53,8 @@ class SignedRenewals:
 
     async def ask(self, peer: PeerId, renewals: Sequence[Renew]) -> Sequence[RenewReply | None]:
         """Returns the replies in the order of the renewals. Raises what the mesh does, and WireInvalid."""
-        now_s, signed = self._local.now(), tuple(map(self._sign, renewals))
+        now_s = self._local.now()
+        signed = tuple(map(self._sign, renewals))
         for form in (PADDED, UNPADDED):
             if now_s - self._refused_s.get((peer, form), float("-inf")) < ONE_BY_ONE_S:
                 continue

@@ -21,9 +21,12 @@ class WaitingRecords:
 
     def change(self, effect: Show) -> Effects:
         """Sends a new reason. A home node of 0.8.0 gets it once, as a signed message."""
-        key, status, number = effect.key, effect.status, self.local.next_record_number()
+        key = effect.key
+        status = effect.status
+        number = self.local.next_record_number()
         pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=status)
-        record = self._records[key] = StatusRecord(number=number, report=pending, is_queued=effect.is_queued)
+        record = StatusRecord(number=number, report=pending, is_queued=effect.is_queued)
+        self._records[key] = record
         return [
             SendStatus(home, key, record) if self._reads_records(home) else self.local.send(home, pending, protocol=PENDING)
             for home in self._homes(key)

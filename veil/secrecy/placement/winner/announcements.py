@@ -57,7 +57,8 @@ class Announcements:
 
     def due(self, bindings: Iterable[Binding], moving: Iterable[Binding] = ()) -> Effects:
         """Returns the announcements that are due; ``bindings`` are all that this node wants to keep, ``moving`` the others."""
-        now, kept = self.local.now(), list(bindings)[:HELD_MAX]
+        now = self.local.now()
+        kept = list(bindings)[:HELD_MAX]
         self._moving = list(moving)[: HELD_MAX - len(kept)]
         self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
         self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
@@ -69,7 +70,8 @@ class Announcements:
 
         An empty one is repeated until the member has it, or until a lease has passed since the last one that it agreed to.
         """
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if member.has_probed or member.proofs not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
@@ -77,7 +79,8 @@ class Announcements:
         return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + pause_s
 
     def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
-        member, reads_endorsements = self._members[peer], self.local.peer_has(peer, compatibility.ENDORSEMENTS)
+        member = self._members[peer]
+        reads_endorsements = self.local.peer_has(peer, compatibility.ENDORSEMENTS)
         claims: dict[bytes, ReplicaClaim] = {}
         for binding in [*kept, *self._moving] if reads_endorsements else kept:
             claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
@@ -96,27 +99,33 @@ class Announcements:
         if reads_endorsements:
             moving = tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving)
             holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added), moving=moving)
-        member.proofs, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
+        member.proofs = frozenset(binding.bound for binding in kept)
+        member.names = frozenset(claims)
         member.reads_endorsements = reads_endorsements
-        member.sent_s, member.is_sure, member.has_probed = self.local.now(), False, False
+        member.sent_s = self.local.now()
+        member.is_sure = False
+        member.has_probed = False
         return AnnounceHolding(peer, holding, member.sent_s)
 
     def free(self, leaf: Leaf) -> None:
         """Tells all members, until they answer, that a replica which runs at most once may be placed again."""
         for member in self._members.values():
-            member.freed, member.sent_s = [*member.freed, leaf][-HELD_MAX:], NEVER_S
+            member.freed = [*member.freed, leaf][-HELD_MAX:]
+            member.sent_s = NEVER_S
 
     def note_success(self, leaf: Leaf) -> None:
         """Tells all members, until they answer, that a replica which runs at most once has succeeded."""
         for peer in self.local.committee():
             member = self._members.setdefault(peer, _Member())
             if leaf not in member.succeeded:
-                member.succeeded, member.sent_s = [*member.succeeded, leaf][-HELD_MAX:], NEVER_S
+                member.succeeded = [*member.succeeded, leaf][-HELD_MAX:]
+                member.sent_s = NEVER_S
 
     def on_probe(self, sender: PeerId) -> None:
         """Makes the whole list due for a member that probes this node."""
         if (member := self._members.get(sender)) is not None:
-            member.proofs, member.has_probed = None, True
+            member.proofs = None
+            member.has_probed = True
 
     def on_heard(self, announcement: AnnounceHolding, answer: HoldingHeard) -> None:
         """Handles a member's answer to an announcement."""

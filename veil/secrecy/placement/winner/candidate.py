@@ -154,7 +154,8 @@ class Candidate:
 
         What it says depends on the workload's policy: an opening whose workload is not in this view yet waits for it.
         """
-        parts, round = self.local.parts_of(opened.epoch), RoundId(opened.round)
+        parts = self.local.parts_of(opened.epoch)
+        round = RoundId(opened.round)
         if previous := self._rounds.get(round):
             return [previous.commit] if (previous.opened.signer, previous.opened.body) == (signed.signer, signed.body) else []
         if parts is None or not self._is_for_us(sender, opened):
@@ -164,7 +165,8 @@ class Candidate:
             self._deferred_openings[round] = (sender, opened, signed)
             return []
         try:
-            free, own_score = self.vacancies.free_for(opened.object_id), self._score(parts, workload, opened, sender)
+            free = self.vacancies.free_for(opened.object_id)
+            own_score = self._score(parts, workload, opened, sender)
             telemetry = self._pads.make_telemetry(parts, free, own_score, optimistic=opened.optimistic)
         except FheUnavailable as error:
             log.warning("no telemetry: %s", error.message)
@@ -200,7 +202,8 @@ class Candidate:
 
     def cover(self) -> Effects:
         """Sends dummy telemetry every ``cover_tick_s``, so that an observer cannot tell when this node is a candidate."""
-        parts, every_s = self.local.epoch, self.local.settings.cover_tick_s
+        parts = self.local.epoch
+        every_s = self.local.settings.cover_tick_s
         if parts is None or every_s <= 0 or self.local.now() < self._cover_s:
             return []
         self._cover_s = self.local.now() + every_s
@@ -335,7 +338,8 @@ class Candidate:
         if workload is None or workload.generation != opened.generation or not workload.envelope.resources:
             return [self._decline(sender, offer, round, reasons.STALE)]
         deadline_s = self.local.now() + self.local.settings.offer_s
-        self._offers[round, offer.replicas] = pending = _PendingOffer(offer, opened, sender, workload, deadline_s)
+        pending = _PendingOffer(offer, opened, sender, workload, deadline_s)
+        self._offers[round, offer.replicas] = pending
         early = self._early_shares.pop(round, {}).values()
         pending.shares = {share.member: share.share for share in early if share.part == workload.envelope.resources}
         return [FetchContent(Digest(workload.envelope.resources), workload=workload.object_id), *renewals]
@@ -343,7 +347,8 @@ class Candidate:
     def on_takeover(self, sender: PeerId, signed: Signed) -> Effects:
         """Asks the committee for the key of the resources, if the places are still free. Raises WireInvalid."""
         takeover, opened = read_takeover(signed, self.local.cluster)
-        round, parts = RoundId(opened.round), self.local.parts_of(opened.epoch)
+        round = RoundId(opened.round)
+        parts = self.local.parts_of(opened.epoch)
         is_ranked = self.local.ranking.may_coordinate(sender, Shard(opened.shard), Term(opened.term))
         is_in_time = self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s()
         if parts is None or not is_ranked or not is_in_time or opened.candidates != (self.local.peer,):
@@ -358,10 +363,8 @@ class Candidate:
         offer = Offer(open=signed, transcript=transcript_of(signed), place=0, replicas=opened.replicas, checked=checked)
         if workload.generation > opened.generation or not all(self.vacancies.has(place, workload) for place in takeover.places):
             return [self._decline(sender, offer, round, reasons.STALE)]
-        places, deadline_s = (
-            dict(zip(opened.replicas, takeover.places, strict=True)),
-            self.local.now() + self.local.settings.offer_s,
-        )
+        places = dict(zip(opened.replicas, takeover.places, strict=True))
+        deadline_s = self.local.now() + self.local.settings.offer_s
         self._offers[round, opened.replicas] = previous or _PendingOffer(
             offer, opened, sender, workload, deadline_s, places=places
         )
@@ -400,7 +403,8 @@ class Candidate:
 
     def tick(self) -> Effects:
         """Looks again at what waits for the view, asks again for missing parts, and declines what never became complete."""
-        deferred, self._deferred_openings = self._deferred_openings, BoundedDict(ROUNDS_HELD_MAX)
+        deferred = self._deferred_openings
+        self._deferred_openings = BoundedDict(ROUNDS_HELD_MAX)
         effects: Effects = [effect for opening in deferred.values() for effect in self.on_open(*opening)]
         for pending in self._offers.values():
             if pending.answer is not None:
@@ -450,8 +454,11 @@ class Candidate:
         """
         accepted: list[int] = []
         salts: list[bytes] = []
-        expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
-        unable, share, before = False, self._share_max(pending.open), self._holdings.accepted_in(pending.open)
+        expires_s = self.local.wall_s() + int(self.local.settings.reserve_s)
+        reason = reasons.CAPACITY_SHORT
+        unable = False
+        share = self._share_max(pending.open)
+        before = self._holdings.accepted_in(pending.open)
         room = self.rooms.of_workload(pending.workload.object_id)
         for replica in pending.offer.replicas:
             if len(before.union(accepted, [replica])) > share:
@@ -470,7 +477,8 @@ class Candidate:
             leaf = self._make_leaf(pending, replica)
             binding = self._make_binding(pending, key, leaf, resources, expires_s)
             if not self._try_to_journal(binding, pending.workload, held=pending.offer.held):
-                unable, reason = True, reasons.STORAGE_UNAVAILABLE
+                unable = True
+                reason = reasons.STORAGE_UNAVAILABLE
                 break
             accepted.append(replica)
             salts.append(leaf.salt)

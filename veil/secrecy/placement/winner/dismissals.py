@@ -28,7 +28,8 @@ class Dismissals:
     def follow(self, keys: set[ReplicaKey]) -> None:
         """Looks at the workloads of all replicas that this node holds, after the chain has moved."""
         self._ordered_by = {key: ordered_by for key, ordered_by in self._ordered_by.items() if key in keys}
-        before, self._changes = self._changes, {}
+        before = self._changes
+        self._changes = {}
         for object_id in {key.object_id for key in keys}:
             row = self.local.view.object(WORKLOAD, object_id)
             if row is not None and row.generation != row.template_generation:

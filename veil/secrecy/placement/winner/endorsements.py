@@ -24,7 +24,8 @@ def _read(bound: bytes, endorsements: bytes) -> ReplicaClaim:
 
 def add_signature(local: Local, binding: Binding, member: PeerId, signature: bytes) -> bytes:
     """Returns the binding's encoded endorsements, with the signature if it is new and right. The oldest make room for it."""
-    signatures, statement = claim_of(binding).endorsements.signatures, endorsement_of(local.view, leaf_of(binding.leaf))
+    signatures = claim_of(binding).endorsements.signatures
+    statement = endorsement_of(local.view, leaf_of(binding.leaf))
     if statement is None or member in dict(signatures) or member not in local.committee():
         return binding.endorsements
     if not has_signed(local.cluster, statement, member, signature):

@@ -66,14 +66,16 @@ class ChainFreshness:
         self._gap_s = gap_s
         self._settle_s = settle_s
         self._block = -1
-        self._since_s = self._moved_s = now_s
+        self._since_s = now_s
+        self._moved_s = now_s
 
     def update(self, block: int, now_s: float, *, is_live: bool = False) -> None:
         """Notes that ``block`` is the newest one here; with ``is_live``, that an idle chain has no later one."""
         if block != self._block or is_live:
             if now_s - self._moved_s > self._gap_s:
                 self._since_s = now_s
-            self._block, self._moved_s = block, now_s
+            self._block = block
+            self._moved_s = now_s
 
     @property
     def read_s(self) -> float:
@@ -111,7 +113,8 @@ class Tenure:
         """
         self.alone_s = max(self.alone_s, sent_s + lease_s)
         self.cleared = new_appends
-        self.is_confirmed, self.ended = True, False
+        self.is_confirmed = True
+        self.ended = False
 
     def allow(self, new_appends: int, now_s: float, read_s: float, lease_s: float) -> None:
         """Notes that a coordinator lets the replica run without knowing of every holder yet (all members were away at once).
@@ -121,7 +124,8 @@ class Tenure:
         """
         if new_appends == self.cleared and now_s - read_s < lease_s:
             self.alone_s = max(self.alone_s, read_s)
-            self.is_confirmed, self.ended = True, False
+            self.is_confirmed = True
+            self.ended = False
 
     def update(self, new_appends: int, now_s: float, read_s: float, lease_s: float) -> None:
         """Ends or extends the tenure, now that the log is read until ``read_s`` and has had ``new_appends``."""
@@ -130,4 +134,5 @@ class Tenure:
         elif new_appends == self.cleared:
             self.alone_s = max(self.alone_s, read_s)
         if self.fenced and now_s >= max(self.alone_s + FENCE_LEASES * lease_s, self.not_before_s):
-            self.is_confirmed, self.ended = False, True
+            self.is_confirmed = False
+            self.ended = True

@@ -131,7 +131,8 @@ class Holdings:
         workload = find_workload(self.local.view, key.object_id)
         overhead_bytes = self.local.traits.overhead_bytes(workload.envelope.selected_labels if workload is not None else {})
         self._capacity.restore(key, decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes))
-        last, now = self._tails.advance(shard_of(key.object_id)).sequence, self.local.now()
+        last = self._tails.advance(shard_of(key.object_id)).sequence
+        now = self.local.now()
         self._progress[key] = _Progress(max(0, last - SEARCHED_AFTER_RESTART), seen_s=now, held=True, denied=True)
         if binding.state != "reserved":
             self._renewals.begun.add(key)
@@ -139,10 +140,8 @@ class Holdings:
             binding.state == "superseded" and workload is not None and workload.envelope.steering.paused
         )
         if binding.state == "bound":
-            new_appends, not_before_s = (
-                self._tails.new_appends(shard_of(key.object_id)),
-                now + START_LEASES * self.local.settings.lease_s,
-            )
+            new_appends = self._tails.new_appends(shard_of(key.object_id))
+            not_before_s = now + START_LEASES * self.local.settings.lease_s
             self._progress[key].tenure = Tenure(is_fenced(binding.template), new_appends, alone_s=now, not_before_s=not_before_s)
 
     # what is held
@@ -240,7 +239,8 @@ class Holdings:
         """Frees the room of a replica that has succeeded or failed for good. Its binding stays, so that its logs can be read."""
         if self.holds(key):
             self._capacity.release(key)
-            proof, status = self._held[key].bound, self._renewals.status_of(key)
+            proof = self._held[key].bound
+            status = self._renewals.status_of(key)
             if proof and status is not None and status.phase == "Succeeded" and runs_once(self.local.view, key.object_id):
                 self.announcements.note_success(bound_of(proof).leaf)
 
@@ -374,7 +374,8 @@ class Holdings:
 
         A coordinator must have let it run a lease after the committee began to guard it: earlier reservations are over by then.
         """
-        sole_s, since_s = self._progress[binding.key].sole_s, self.announcements.guarded_since_s(binding.key)
+        sole_s = self._progress[binding.key].sole_s
+        since_s = self.announcements.guarded_since_s(binding.key)
         is_settled = sole_s is not None and sole_s >= since_s + self.local.settings.lease_s
         return (
             is_settled and self._is_kept(binding) and is_bound(self.local, bound_of(binding.bound)) and self._is_proven(binding)
@@ -386,8 +387,10 @@ class Holdings:
 
     def _extend_tenure(self, key: ReplicaKey, tenure: Tenure, *, informed: bool, by_another: bool) -> None:
         """Extends a tenure after a coordinator lets the replica run. ``informed``: it knows that no other node holds it."""
-        now, lease_s = self.local.now(), self.local.settings.lease_s
-        before, new_appends = tenure.permit, self._tails.new_appends(shard_of(key.object_id))
+        now = self.local.now()
+        lease_s = self.local.settings.lease_s
+        before = tenure.permit
+        new_appends = self._tails.new_appends(shard_of(key.object_id))
         if informed:
             tenure.confirm(new_appends, now - ANSWER_MAX_S, lease_s)
         elif by_another and not tenure.is_confirmed:
@@ -427,7 +430,8 @@ class Holdings:
 
     def _fence(self, *, view_changed: bool) -> None:
         """Ends what another node may run by now, and lets go on what no other node can have taken over."""
-        now, settings = self.local.now(), self.local.settings
+        now = self.local.now()
+        settings = self.local.settings
         if not view_changed and now < self._fence_due_s:
             return
         self._fence_due_s = now + FENCE_LOOK_S
@@ -451,7 +455,8 @@ class Holdings:
 
     def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
         """Returns what this node holds in the shards that ``asker`` coordinates. It omits shards that it is not sure of yet."""
-        term, covered = self.local.ranking.term(), list[ShardEnd]()
+        term = self.local.ranking.term()
+        covered = list[ShardEnd]()
         records: list[StatusRecord] = []
         for end in ends:
             shard = Shard(end.shard)
@@ -521,7 +526,8 @@ class Holdings:
 
         It does so only once the replica runs, which would otherwise have to wait until the append is final.
         """
-        progress, bound = self._progress[key], bound_of(binding.bound)
+        progress = self._progress[key]
+        bound = bound_of(binding.bound)
         if isinstance(bound, Bound):
             if progress.signed is not None and not leaf_is_appended(self.local, bound):
                 self._put(key, replace(binding, bound=encode(progress.signed)))
@@ -536,7 +542,8 @@ class Holdings:
 
     def _advance_with_leaf(self, key: ReplicaKey, binding: Binding) -> Effects:
         """Watches that a leaf goes on counting, and runs its replica once that is sure enough and its template is here."""
-        progress, bound = self._progress[key], bound_of(binding.bound)
+        progress = self._progress[key]
+        bound = bound_of(binding.bound)
         if is_bound(self.local, bound):
             progress.seen_s = self.local.now()
         lost = binding.state == "reserved" and self.local.now() - progress.seen_s > self.local.settings.lease_s
@@ -567,7 +574,8 @@ class Holdings:
 
     def _await_key(self, key: ReplicaKey, binding: Binding) -> Effects:
         """Gives the replica back if the template's key or the endorsements do not come within a lease."""
-        progress, now = self._progress[key], self.local.now()
+        progress = self._progress[key]
+        now = self.local.now()
         if progress.sealed is not None or binding.template:
             progress.keyless_since_s = now if progress.keyless_since_s is None else progress.keyless_since_s
             if now - progress.keyless_since_s > self.local.settings.lease_s:
@@ -591,7 +599,8 @@ class Holdings:
 
     def _drop(self, key: ReplicaKey) -> None:
         self._table.remove(*key)
-        binding, may_run_again = self._held[key], self._progress[key].is_retired or key not in self._renewals.begun
+        binding = self._held[key]
+        may_run_again = self._progress[key].is_retired or key not in self._renewals.begun
         if binding.bound and may_run_again and runs_once(self.local.view, binding.object_id):
             self.announcements.free(bound_of(binding.bound).leaf)
         self._capacity.release(key)
@@ -636,7 +645,8 @@ class Holdings:
         return [FetchContent(progress.content, workload=key.object_id)] if progress.content else []
 
     def _on_template(self, key: ReplicaKey, content: bytes) -> None:
-        workload, progress = find_workload(self.local.view, key.object_id), self._progress[key]
+        workload = find_workload(self.local.view, key.object_id)
+        progress = self._progress[key]
         if workload is None or workload.generation != key.generation or self._held[key].template:
             return
         if not workload.envelope.template:

@@ -66,7 +66,8 @@ class OwnMarks:
 
     def allow(self, opened: Open, offer: Offer) -> bool:
         """True if the offer is for a mark that this node opened and showed, or its epoch does not seal marks."""
-        parts, state = self.local.parts_of(opened.epoch), self._rounds.get(offer.open)
+        parts = self.local.parts_of(opened.epoch)
+        state = self._rounds.get(offer.open)
         if parts is not None and not parts.key_epoch.seals_marks:
             return True
         return state is not None and (offer.transcript, offer.checked) in state.shown
@@ -111,7 +112,8 @@ class OwnMarks:
                 log.warning("round %s: a box is unreadable: %s", name.round.hex()[:8], error.message)
                 continue
             if part_name == name:
-                signed[part.member], partials[part.member] = content, part.partial
+                signed[part.member] = content
+                partials[part.member] = part.partial
         return signed, partials
 
 

@@ -60,7 +60,8 @@ class WaitingOffers:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
         except (SignatureInvalid, WireInvalid):
             return None
-        parts, demand = self.local.parts_of(opened.epoch), Digest(opened.demand)
+        parts = self.local.parts_of(opened.epoch)
+        demand = Digest(opened.demand)
         if parts is None or not parts.encryptor.pads_demands or self.local.demands.get(demand) is not None:
             return None
         return FetchContent(demand, workload=opened.object_id)

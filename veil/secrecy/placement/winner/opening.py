@@ -38,7 +38,8 @@ def is_member(local: Local, peer: PeerId, member: int) -> bool:
 
 def is_asked_for(local: Local, opened: Open, figures: Resources, key: Secret) -> bool:
     """True if the round's demand matches ``figures``, which ``key`` opened, or if its epoch is too old to check that."""
-    object_id, parts = ObjectId(opened.object_id), local.parts_of(opened.epoch)
+    object_id = ObjectId(opened.object_id)
+    parts = local.parts_of(opened.epoch)
     workload = find_workload(local.view, object_id)
     if parts is None or workload is None:
         return False

@@ -42,14 +42,17 @@ class OwnerNews:
         if self.local.now() < self._check_s or self.local.traits.share() is None:
             return []
         self._check_s = self.local.now() + self.local.settings.renew_s
-        room, before = self._rooms.of_owner(), self._size
+        room = self._rooms.of_owner()
+        before = self._size
         self._size = None if room.closed else room.total
         for workload, keys in list(self._asked.items()):
             if all(map(holds, keys)) or find_workload(self.local.view, workload) is None:
                 del self._asked[workload]
         if room.closed or not (self._has_news or self._size != before):
             return []
-        waiting, self._asked, self._has_news = self._asked, {}, False
+        waiting = self._asked
+        self._asked = {}
+        self._has_news = False
         return [
             self.local.send(peer, RoomFor(object_id=workload) if self.local.peer_has(peer, compatibility.SHARES) else TryAgain())
             for workload in waiting

@@ -226,7 +226,8 @@ class OwnPads:
 
     def _is_held(self, batch: _Batch, parts: EpochParts) -> bool:
         """True once threshold + 1 committee members hold it, or exactly the threshold if the rest do not answer in time."""
-        threshold, holders = parts.key_epoch.threshold, len(batch.holders.keys() & set(parts.key_epoch.committee))
+        threshold = parts.key_epoch.threshold
+        holders = len(batch.holders.keys() & set(parts.key_epoch.committee))
         return holders > threshold or (holders == threshold and not self._is_waited_for(batch, parts))
 
     def _is_waited_for(self, batch: _Batch, parts: EpochParts) -> bool:

@@ -102,7 +102,8 @@ class RenewalSchedule:
 
     def due(self, bindings: Iterable[Binding]) -> Effects:
         """Sends the renewals that are due, and repeats the ends that a receiver has not answered yet."""
-        now, effects = self.local.now(), Effects()
+        now = self.local.now()
+        effects = Effects()
         for binding in bindings:
             key = binding.key
             if binding.bound and now >= self._due_s.get(key, 0.0):
@@ -113,7 +114,9 @@ class RenewalSchedule:
         """Sends one renewal now, to the shard's coordinators and the home nodes."""
         key = binding.key
         self._ends.pop(key, None)  # it is here again
-        last, record, shard = self._records.get(key), self._record(binding), Shard(bound_of(binding.bound).shard)
+        last = self._records.get(key)
+        record = self._record(binding)
+        shard = Shard(bound_of(binding.bound).shard)
         is_quiet = record is last and binding.state == "bound" and key not in self.moving
         self._due_s[key] = self._next_s(self.local.settings.quiet_renewals if is_quiet else 1)
         return [SendStatus(peer, key, self._readable(peer, key, record)) for peer in self._receivers(shard, key)]
@@ -131,8 +134,10 @@ class RenewalSchedule:
 
     def _record(self, binding: Binding) -> StatusRecord:
         """Returns the binding's record, which keeps its number while nothing changes."""
-        key, claim = binding.key, claim_of(binding)
-        status, details = self._status_of(binding), StatusDetails() if binding.state == "reserved" else self.details(key)
+        key = binding.key
+        claim = claim_of(binding)
+        status = self._status_of(binding)
+        details = StatusDetails() if binding.state == "reserved" else self.details(key)
         if key in self.notices and not self.has_finished(key):
             status, details = _with_notice(status, details, *self.notices[key])
         renew = Renew(bound=claim.bound, status=status, moving=key in self.moving and binding.state == "bound")
@@ -151,9 +156,12 @@ class RenewalSchedule:
 
     def end(self, binding: Binding) -> Effects:
         """Reports that a replica runs here no more, until every receiver has answered or counts its lease as over."""
-        key, bound, now = binding.key, bound_of(binding.bound), self.local.now()
+        key = binding.key
+        bound = bound_of(binding.bound)
+        now = self.local.now()
         stopped = InstanceStatus(phase="Terminating", reason=reasons.STOPPED, observed_s=self.local.wall_s())
-        number, endorsements = self.local.next_record_number(), claim_of(binding).endorsements
+        number = self.local.next_record_number()
+        endorsements = claim_of(binding).endorsements
         record = StatusRecord(number=number, report=Renew(bound=bound, status=stopped), endorsements=endorsements)
         receivers = self._receivers(Shard(bound.shard), key)
         self._ends[key] = _End(record, set(receivers), now + SILENT_LEASES * self.local.settings.lease_s)

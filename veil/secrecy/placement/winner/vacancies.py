@@ -78,11 +78,13 @@ class Vacancies:
         self._keep(key, has_succeeded=False)
 
     def _keep(self, key: ReplicaKey, *, has_succeeded: bool) -> None:
-        binding, occupant = self._holdings.get(key), self._occupants.get(key)
+        binding = self._holdings.get(key)
+        occupant = self._occupants.get(key)
         if binding is None or occupant is None or binding.state == "reserved":
             return
         del self._occupants[key]
-        workload, place = find_workload(self.local.view, key.object_id), bound_of(binding.bound)
+        workload = find_workload(self.local.view, key.object_id)
+        place = bound_of(binding.bound)
         if workload is None or not isinstance(place, Bound) or not (has_succeeded or occupant.was_ready):
             return
         if workload.generation != key.generation:
@@ -99,7 +101,8 @@ class Vacancies:
             is_small = takeovers.fits_place(decode(binding.resources, Resources).total(), takeovers.SMALL)
             kept_s = self.local.settings.lease_s + (PLACE_KEPT_MAX_S if heir != workload.object_id and is_small else 0)
             vacancy = _Vacancy(place, _figures(binding, occupant), occupant.constraints, heir, self.local.now() + kept_s)
-            self._vacant[hash_of(place.leaf)], self._offer_s = vacancy, 0.0
+            self._vacant[hash_of(place.leaf)] = vacancy
+            self._offer_s = 0.0
             self._capacity.restore(_room_of(place), vacancy.figures)
 
     def kept_places(self) -> list[tuple[ObjectId, Figures]]:
@@ -121,7 +124,8 @@ class Vacancies:
     def _find(self, place: Bound, heir: AnchoredWorkload) -> _Vacancy | None:
         if (vacancy := self._vacant.get(hash_of(place.leaf))) is not None:
             return vacancy if vacancy.heir == heir.object_id else None
-        binding, occupant = self._holdings.get(key_of(place.leaf)), self._occupants.get(key_of(place.leaf))
+        binding = self._holdings.get(key_of(place.leaf))
+        occupant = self._occupants.get(key_of(place.leaf))
         if binding is None or occupant is None or occupant.until_s == float("inf") or not binding.bound:
             return None
         is_same_namespace = namespace_of(place.leaf.object_id) == namespace_of(heir.object_id)
@@ -178,7 +182,8 @@ class Vacancies:
         return not is_own_job or takeovers.has_more_to_run(workload.envelope)
 
     def _note_occupants(self) -> None:
-        before, self._occupants = self._occupants, {}
+        before = self._occupants
+        self._occupants = {}
         if not takeovers.are_allowed(self.local.view):
             return
         self._occupants = {key: occupant for key, occupant in before.items() if self._holdings.get(key) is not None}

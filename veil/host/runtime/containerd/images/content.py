@@ -18,7 +18,9 @@ READ_DEADLINE_S = 60.0
 MAX_READ_BYTES = 8 << 20
 """Only manifests and configs are read back; layers never are."""
 
-_STAT, _WRITE, _COMMIT = 0, 1, 2
+_STAT = 0
+_WRITE = 1
+_COMMIT = 2
 
 
 def sha256(data: bytes) -> str:
@@ -96,7 +98,8 @@ async def _stream(
     call = connection.open("content", "Write", deadline_s=PULL_MAX_S, lease=lease)
     fields: dict[str, Any] = {"ref": f"{lease}-{digest}", "total": size_bytes, "expected": digest}
     request = message("containerd.services.content.v1.WriteContentRequest")
-    hasher, offset = hashlib.sha256(), 0
+    hasher = hashlib.sha256()
+    offset = 0
     try:
         await call.write(request(action=_STAT, **fields))
         if await call.read() is not grpc.aio.EOF:

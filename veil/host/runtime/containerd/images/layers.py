@@ -17,7 +17,8 @@ def with_layer_in(directory: Path, mounts: Sequence[Any]) -> list[Any]:
     """Returns the mounts of an overlayfs snapshot, changed so that they write into ``directory``. Blocks. Raises OSError."""
     (root,) = mounts
     options = dict(option.partition("=")[::2] for option in root.options)
-    upper, work = directory / "upper", directory / "work"
+    upper = directory / "upper"
+    work = directory / "work"
     if not work.exists():
         original = os.stat(options.get("upperdir", root.source))
         directory.mkdir(exist_ok=True)

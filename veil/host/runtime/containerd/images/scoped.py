@@ -39,11 +39,13 @@ async def unpack_scoped(
     manifest = await resolve(source, str(reference))
     if manifest.indexes:  # the cluster's rules judge the digest in the name as a manifest's
         raise ImageUnavailable(f"image {reference}: its home node sent an index in place of a manifest")
-    chain, room = "", await snapshots.room(most_bytes)
+    chain = ""
+    room = await snapshots.room(most_bytes)
     await snapshots.check_fit(room, sum(layer.size_bytes for layer in manifest.layers))
     config = await config_of(source, manifest, str(reference))
     for layer, diff_id in zip(manifest.layers, config.diff_ids, strict=True):
-        parent, chain = chain, chain_id(chain, diff_id, reference.scope)
+        parent = chain
+        chain = chain_id(chain, diff_id, reference.scope)
         if not await snapshots.keep(chain, lease):
             async with connection.lease(collects=True) as short_lease:
                 await _write(connection, source, layer, short_lease)

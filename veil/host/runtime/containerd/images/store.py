@@ -123,13 +123,18 @@ class ContainerdImages:
         ``login`` is the caller's own. For ``trusted`` see :class:`Registries`. ``most_bytes`` limits the image's size, packed or
         unpacked, including the layers that are here already. Raises ImageUnavailable, DigestMismatch.
         """
-        reference, own_login = parse_reference(name), usable(login)
-        full_name, local_digest, may_use_local, pulled = str(reference), "", False, False
+        reference = parse_reference(name)
+        own_login = usable(login)
+        full_name = str(reference)
+        local_digest = ""
+        may_use_local = False
+        pulled = False
         async with self._pulls.setdefault(full_name, asyncio.Lock()):
             with contextlib.suppress(ImageUnavailable):
                 image, labels = await self._find(full_name)
                 if await self._snapshots.exists(image.chain):
-                    local_digest, pulled = image.digest, LABEL_PULLED in labels
+                    local_digest = image.digest
+                    pulled = LABEL_PULLED in labels
                     may_use_local = await self._may_use_local(reference, local_digest, labels, own_login, trusted=trusted)
             if may_use_local and not asks_again(reference, policy, pulled=pulled):
                 return local_digest
@@ -177,7 +182,8 @@ class ContainerdImages:
         most_bytes: int | None,
     ) -> str:
         """Fetches the registry's current image, unless its digest is ``local_digest``. Returns the digest."""
-        full_name, own_login = str(reference), usable(login)
+        full_name = str(reference)
+        own_login = usable(login)
         used_login = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
         async with contextlib.AsyncExitStack() as stack:
             try:
@@ -261,7 +267,8 @@ class ContainerdImages:
         diff_ids = parse_config(await content.read_json(self._connection, manifest.config.digest), name).diff_ids
         if len(diff_ids) != len(manifest.layers):
             raise ImageUnavailable(f"image {name}: its config does not match its layers", hint="rebuild the image")
-        chain, room = "", await self._snapshots.room(most_bytes)
+        chain = ""
+        room = await self._snapshots.room(most_bytes)
         for layer, diff_id in zip(manifest.layers, diff_ids, strict=True):
             chain = await self._snapshots.unpack(layer, diff_id, chain, lease=lease, room=room)
             room = await self._snapshots.room_after(room, chain)

@@ -43,7 +43,8 @@ def _copied(volume: Mount) -> Path:
 
 
 def _copy(image_directory: Path, volume: Mount) -> None:
-    needed, free = tree_bytes(image_directory, inodes_count=True), shutil.disk_usage(volume.source).free
+    needed = tree_bytes(image_directory, inodes_count=True)
+    free = shutil.disk_usage(volume.source).free
     if free - needed < least_free_bytes(free):
         raise ContainerFailed(
             f"the image has {needed >> 20} MiB at {volume.destination}, for which the disk has no room",

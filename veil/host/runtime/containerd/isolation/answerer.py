@@ -34,11 +34,16 @@ from pathlib import Path
 from queue import SimpleQueue
 from weakref import WeakValueDictionary
 
-PROGRAM, PYTHON, CGROUPS, CONTAINERS, UPTIME = "answerer.py", "python", "cgroup-files", "containers", "uptime"
+PROGRAM = "answerer.py"
+PYTHON = "python"
+CGROUPS = "cgroup-files"
+CONTAINERS = "containers"
+UPTIME = "uptime"
 """These name the files and folders in ``home``."""
 CALLS = "calls"
 """Each listener has a file in its container's folder, named by this word and the listener's time with its sign."""
-ANSWERER, KEEPER = "answerer", "keeper"
+ANSWERER = "answerer"
+KEEPER = "keeper"
 
 TICK_S = 1.0
 PATIENCE_S = 5.0
@@ -51,7 +56,8 @@ LISTENERS_MAX = 128
 In a container that 0.9.0 started, each exec has its own. Beyond this number the oldest exec loses it.
 """
 
-CPU_PART, CPU_BURST_S = 0.05, 0.1
+CPU_PART = 0.05
+CPU_BURST_S = 0.1
 """Each of a guest's two threads takes this part of a processor, after a burst. The guest's further calls wait."""
 
 UNHELD_BURST_S = 2.0
@@ -60,11 +66,17 @@ UNHELD_BURST_S = 2.0
 CALLS_MAX = 256
 """How many callers of one guest are held at once. A signal can interrupt the further ones while they wait."""
 
-_RECEIVE, _SEND, _IS_VALID, _SET_FLAGS = 0xC0502100, 0xC0182101, 0x80082102, 0x40082104
-_CONTINUE = _SYNC_WAKE_UP = 1
-_REQUEST, _RESPONSE = struct.Struct("QI20xQ40x"), struct.Struct("QqiI")
+_RECEIVE = 0xC0502100
+_SEND = 0xC0182101
+_IS_VALID = 0x80082102
+_SET_FLAGS = 0x40082104
+_CONTINUE = 1
+_SYNC_WAKE_UP = 1
+_REQUEST = struct.Struct("QI20xQ40x")
+_RESPONSE = struct.Struct("QqiI")
 """``seccomp_notif`` (id, pid, first argument) and ``seccomp_notif_resp``."""
-_MESSAGE_BYTES, _STATE_BYTES = 256, 1 << 16
+_MESSAGE_BYTES = 256
+_STATE_BYTES = 1 << 16
 _END = "/"
 """The last message of a list has this in place of a container. The answerer's carries its version and the socket."""
 
@@ -116,7 +128,9 @@ class Keeper:
     """
 
     def __init__(self, home: Path, address: str, version: int | None = None) -> None:
-        self._home, self._address, self._version = home, address, version
+        self._home = home
+        self._address = address
+        self._version = version
         self._listeners = HeldListeners()
         self._server: int | None = None
         self._peer: socket.socket | None = None
@@ -215,7 +229,9 @@ class Answerer:
     """Answers each container in threads of its own, because a container can block a write into its memory for ever."""
 
     def __init__(self, home: Path, server: socket.socket, version: int) -> None:
-        self._home, self._server, self._version = home, server, version
+        self._home = home
+        self._server = server
+        self._version = version
         self._lock = threading.Lock()
         self._listeners = HeldListeners()
         self._keepers: list[socket.socket] = []
@@ -482,7 +498,8 @@ def _version_in(home: Path) -> int:
 
 def main(home: Path, role: str) -> None:
     """Runs one role. The process first leaves the node's cgroup, because a service manager ends all that is in there."""
-    version, server = _version_in(home), socket.socket(fileno=0)
+    version = _version_in(home)
+    server = socket.socket(fileno=0)
     for members in (home / CGROUPS).read_text().splitlines():
         with suppress(OSError):  # a cpuset of cgroup v1 without processors
             Path(members).write_text(str(os.getpid()))

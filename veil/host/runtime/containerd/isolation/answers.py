@@ -64,7 +64,8 @@ class Answers:
 
     def __init__(self, home: Path, address: Path, cgroup: str) -> None:
         self.address = address
-        self._home, self._cgroup = home, cgroup
+        self._home = home
+        self._cgroup = cgroup
         self._keeping: tuple[answerer.Keeper, threading.Thread] | None = None
 
     def start(self) -> None:

@@ -15,11 +15,17 @@ from contextlib import ExitStack, suppress
 from veil.base.processes import libc
 from veil.errors import ContainerFailed
 
-_OPEN_TREE, _MOVE_MOUNT = 428, 429
-_AT_FDCWD, _AT_SYMLINK_NOFOLLOW, _AT_RECURSIVE = -100, 0x100, 0x8000
-_OPEN_TREE_CLONE, _MOVE_MOUNT_F_EMPTY_PATH = 1, 4
-_CLONE_FS, _CLONE_NEWNS = 0x200, 0x20000
-_MNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
+_OPEN_TREE = 428
+_MOVE_MOUNT = 429
+_AT_FDCWD = -100
+_AT_SYMLINK_NOFOLLOW = 0x100
+_AT_RECURSIVE = 0x8000
+_OPEN_TREE_CLONE = 1
+_MOVE_MOUNT_F_EMPTY_PATH = 4
+_CLONE_FS = 0x200
+_CLONE_NEWNS = 0x20000
+_MNT_DETACH = 2
+_UMOUNT_NOFOLLOW = 8
 
 _libc = ctypes.PyDLL(None, use_errno=True)
 """These calls keep the GIL. Each of some 200 takes microseconds, and a busy node would take 5 ms to return the GIL."""

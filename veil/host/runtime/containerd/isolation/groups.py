@@ -43,13 +43,19 @@ class ContainerGroups:
         self.parent = parent
         self.weight = SharedWeight(parent)
         """The CPU weight of all containers together; the node sets it."""
-        self._guests, self._own = (f"{parent}/guests", f"{parent}/own") if apart else (parent, parent)
+        if apart:
+            self._guests = f"{parent}/guests"
+            self._own = f"{parent}/own"
+        else:
+            self._guests = parent
+            self._own = parent
         self._sizes: dict[str, CgroupLimits] = {}
         """What each group should have; empty without a share."""
         self._cpu: dict[str, tuple[int, int]] = {}
         """Each group's quota and weight between starts, in thousandths of a processor."""
         self._starts: Counter[str] = Counter()
-        self._lock, self._limiting = threading.Lock(), threading.Lock()
+        self._lock = threading.Lock()
+        self._limiting = threading.Lock()
 
     @property
     def has_share(self) -> bool:
@@ -117,7 +123,8 @@ class ContainerGroups:
 
     def _plan(self, group: str, *, notice: bool) -> CgroupLimits:
         """Returns the limits that a group can have now, and notes its quota and weight."""
-        size, containers = self._sizes.get(group, UNLIMITED), limits_below(group)
+        size = self._sizes.get(group, UNLIMITED)
+        containers = limits_below(group)
         held_milli = [container.cpu_milli or UNNAMED_CPU_MILLI for container in containers]
         quota_milli = size.cpu_milli and max([size.cpu_milli, *held_milli])
         self._cpu[group] = quota_milli, size.cpu_milli or sum(held_milli)

@@ -16,7 +16,8 @@ from veil.host.runtime.containerd.isolation.proc_files import PLACES, cpu_list
 
 log = logging.getLogger(__name__)
 
-PROC, SYS = Path("/proc"), Path("/sys")
+PROC = Path("/proc")
+SYS = Path("/sys")
 
 _PROC_ALLOWED = {"self", "thread-self", "mounts", "sys", "sysvipc", "filesystems", "version", *PLACES}
 PROC_OF_GPUS = ("/proc/devices", "/proc/driver", "/proc/modules")
@@ -137,7 +138,8 @@ def network_cards() -> list[str]:
 
 def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
     """Makes a /sys of one socket with ``count`` cores, and with mount points for ``kept``."""
-    cpus, nodes = tree / "devices/system/cpu", tree / "devices/system/node"
+    cpus = tree / "devices/system/cpu"
+    nodes = tree / "devices/system/node"
     for name in _SYS_COPIED:
         _copy(SYS / name, tree)
     write(cpus / "online", cpu_list(count))
@@ -164,7 +166,8 @@ def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
 
 
 def _make_core(core: Path, number: int, count: int) -> None:
-    alone, together = (_cpu_map(1 << number), f"{number}\n"), (_cpu_map((1 << count) - 1), cpu_list(count))
+    alone = (_cpu_map(1 << number), f"{number}\n")
+    together = (_cpu_map((1 << count) - 1), cpu_list(count))
     files = {"online": "1\n", "topology/core_id": f"{number}\n", "topology/physical_package_id": "0\n"}
     siblings = {"core_cpus": alone, "thread_siblings": alone, "core_siblings": together, "package_cpus": together}
     for name, cpus in siblings.items():
@@ -219,7 +222,8 @@ def add_devices(tree: Path, numbers: Iterable[str]) -> None:
     for number in filter(_place_of, numbers):
         by_number = SYS / "dev/char" / number
         node = by_number.resolve()
-        by_class, by_bus = (node / "subsystem").resolve() / node.name, SYS / "bus/pci/devices" / (node / "device").resolve().name
+        by_class = (node / "subsystem").resolve() / node.name
+        by_bus = SYS / "bus/pci/devices" / (node / "device").resolve().name
         for link in filter(Path.is_symlink, (by_number, by_class, by_bus)):
             _link(tree / link.relative_to(SYS), os.readlink(link))
 

@@ -17,7 +17,8 @@ class GuestView:
     """Makes the files in ``home``, which is also mounted at ``read_only``. Every method blocks, and raises OSError."""
 
     def __init__(self, home: Path, read_only: Path) -> None:
-        self._home, self._read_only = home, read_only
+        self._home = home
+        self._read_only = read_only
         self._lock = threading.Lock()
         self._entries: frozenset[str] = frozenset()
         self._proc: dict[str, str] = {}
@@ -30,7 +31,8 @@ class GuestView:
 
         The container has ``count`` processors. If it cannot share a made-up /sys, it gets its own in ``directory``.
         """
-        linux, covers = spec["linux"], self._proc_covers()
+        linux = spec["linux"]
+        covers = self._proc_covers()
         volumes = [mount["destination"] for mount in spec["mounts"] if "rbind" in mount["options"]]
         volumes = [str(Path(place)) for place in volumes if ".." not in place]
         if has_gpus:

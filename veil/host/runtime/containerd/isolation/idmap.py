@@ -12,13 +12,20 @@ from pathlib import Path
 from veil.base.processes import libc
 from veil.host.runtime.machine.userns import any_namespace
 
-_OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442
+_OPEN_TREE = 428
+_MOVE_MOUNT = 429
+_MOUNT_SETATTR = 442
 """These system calls have the same numbers on every architecture."""
 _AT_FDCWD = -100
-_AT_EMPTY_PATH, _AT_RECURSIVE = 0x1000, 0x8000
+_AT_EMPTY_PATH = 0x1000
+_AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 1
 _MOVE_MOUNT_F_EMPTY_PATH = 4
-_RDONLY, _NOSUID, _NODEV, _NOEXEC, _IDMAP = 0x1, 0x2, 0x4, 0x8, 0x100000
+_RDONLY = 0x1
+_NOSUID = 0x2
+_NODEV = 0x4
+_NOEXEC = 0x8
+_IDMAP = 0x100000
 _MS_PRIVATE = 1 << 18
 
 

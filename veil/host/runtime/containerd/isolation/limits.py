@@ -98,7 +98,8 @@ def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
 
     Returns False if it cannot be done from here, as in another mount namespace. ``runc update`` does the same for 30 ms of CPU.
     """
-    shares, quota_us = cpu_shares(cpu_milli), cpu_quota_us(cpu_milli)
+    shares = cpu_shares(cpu_milli)
+    quota_us = cpu_quota_us(cpu_milli)
     version_2 = {"cpu.weight": _weight(shares), "cpu.max": f"{quota_us} {CPU_PERIOD_US}"}
     version_1 = {"cpu.shares": shares, "cpu.cfs_period_us": CPU_PERIOD_US, "cpu.cfs_quota_us": quota_us}
     for directory in (root / cgroup.lstrip("/") for root in roots()):

@@ -11,10 +11,12 @@ import platform
 from importlib import resources
 from typing import Any
 
-_EPERM, _ENOSYS = 1, 38
+_EPERM = 1
+_ENOSYS = 38
 _CLONE_NAMESPACES = 0x7E020000
 """CLONE_NEW{NS,CGROUP,UTS,IPC,USER,PID,NET} of clone(2)."""
-_AF_ALG, _AF_VSOCK = 38, 40
+_AF_ALG = 38
+_AF_VSOCK = 40
 """Both are refused: the kernel's cryptography has allowed escapes, and VSOCK reaches the hypervisor past every namespace."""
 _NEW_LISTENER = 8
 _PERSONALITIES = (0x0, 0x8, 0x20000, 0x20008, 0xFFFFFFFF)

@@ -20,11 +20,17 @@ MACHINES = {"x86_64": (0xC000003E, 317, 99), "aarch64": (0xC00000B7, 277, 179)}
 
 _SET_NO_NEW_PRIVS = 38
 _SET_MODE_FILTER = 1
-_SPEC_ALLOW, _NEW_LISTENER, _WAIT_KILLABLE_RECV = 4, 8, 32
+_SPEC_ALLOW = 4
+_NEW_LISTENER = 8
+_WAIT_KILLABLE_RECV = 32
 """The first flag leaves it to the container's own filter whether the processor's speculation is restricted."""
-_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
-_CALL_OFFSET, _ARCHITECTURE_OFFSET = 0, 4
-_NOTIFY, _ALLOW = 0x7FC00000, 0x7FFF0000
+_LOAD = 0x20
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
+_CALL_OFFSET = 0
+_ARCHITECTURE_OFFSET = 4
+_NOTIFY = 0x7FC00000
+_ALLOW = 0x7FFF0000
 _MESSAGE_BYTES = 256
 
 _libc = ctypes.CDLL(None, use_errno=True)

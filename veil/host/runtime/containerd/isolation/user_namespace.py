@@ -116,14 +116,16 @@ def _has_owner(network: Path) -> bool:
 
 def with_user_namespace(plain: Mapping[str, Any], home: Path, devices: Devices | None = None) -> dict[str, Any]:
     """Returns the specification ``plain`` with a user namespace; ``home`` is where its mounts will be. Pure."""
-    linux, sources = plain["linux"], list[tuple[str, bool]]()
+    linux = plain["linux"]
+    sources = list[tuple[str, bool]]()
 
     def stage(source: str, mapped: bool) -> str:
         sources.append((source, mapped))
         return str(home / str(len(sources) - 1))
 
     (network,) = (namespace.get("path", "") for namespace in linux["namespaces"] if namespace["type"] == "network")
-    mounts, driver = [], list[str]()
+    mounts = []
+    driver = list[str]()
     driver_destinations = {mounted.destination for mounted in devices.mounts} if devices else set()
     for entry in plain["mounts"]:
         if entry["type"] == "bind" and entry["destination"] in driver_destinations:

@@ -34,7 +34,8 @@ KILL_DEADLINE_S = 10.0
 REASON_MAX_CHARS = 1000
 """containerd refuses labels of over 4096 bytes."""
 
-_ANSWER, _YES = "veil.dev/user-namespaces", "yes"
+_ANSWER = "veil.dev/user-namespaces"
+_YES = "yes"
 """This label of containerd's namespace holds the trial's answer. It has this value if user namespaces work."""
 _OVERLAYS = "overlayfs"
 _SNAPSHOTTERS = (_OVERLAYS, "native")
@@ -48,7 +49,8 @@ async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgr
     if snapshotter not in _SNAPSHOTTERS:
         return f"user namespaces are not supported with the snapshotter {snapshotter}"
     connection = ContainerdConnection(socket, NAMESPACE)
-    snapshots, tasks = Snapshots(connection, snapshotter), Tasks(connection)
+    snapshots = Snapshots(connection, snapshotter)
+    tasks = Tasks(connection)
     id = f"trial-{secrets.token_hex(8)}"
     home = socket.parent / "veil-mounts" / id
     container = ContainerSpec(

@@ -37,7 +37,8 @@ log = logging.getLogger(__name__)
 
 PERIOD_S = 5.0
 
-_COVERED, _WITH_GPUS = "veil.dev/covered", "gpus"
+_COVERED = "veil.dev/covered"
+_WITH_GPUS = "gpus"
 """A guest's specification has this annotation, with this value if it was given devices."""
 
 _UNTRAPPED = "untrapped"
@@ -97,7 +98,8 @@ class Views:
         mounts = [
             self._mount(spec.id, old["destination"]) if spec.guest and old in NAME_FILES else old for old in runtime["mounts"]
         ]
-        linux, annotations = dict(runtime["linux"]), {}
+        linux = dict(runtime["linux"])
+        annotations = {}
         if spec.guest and not is_kernel_too_old():
             annotations[_COVERED] = _WITH_GPUS if spec.devices else "yes"
             linux |= {"maskedPaths": [], "readonlyPaths": ["/proc/sys"]}  # the covers include the others
@@ -129,7 +131,8 @@ class Views:
         if not sources:
             return
         self._prepare()
-        directory, group = sources[PLACES["meminfo"]].parent, os.path.dirname(spec["linux"]["cgroupsPath"])
+        directory = sources[PLACES["meminfo"]].parent
+        group = os.path.dirname(spec["linux"]["cgroupsPath"])
         for place in sources.keys() - PLACES.values():
             write(sources[place], Path(place).read_bytes())
         limit = spec["linux"]["resources"].get("memory", {}).get("limit") or proc_files.memory_limit(roots(), group)
@@ -143,7 +146,8 @@ class Views:
         directory = self._containers / id
         try:
             with self._lock:
-                view = self._guest_view = self._guest_view or GuestView(self._home, self._home / "read-only")
+                view = self._guest_view or GuestView(self._home, self._home / "read-only")
+                self._guest_view = view
             cover(pid, *view.covers(directory, spec, _count_in(directory), has_gpus=spec["annotations"][_COVERED] == _WITH_GPUS))
         except OSError as error:
             raise ContainerFailed(f"its /proc and /sys cannot be made: {error}", hint="run `veil doctor` on the node") from error
@@ -175,7 +179,8 @@ class Views:
 
         Other containers' files are left alone, so that their times do not reveal the change.
         """
-        before, self._group_bytes = self._group_bytes, self._groups.memory_limits()
+        before = self._group_bytes
+        self._group_bytes = self._groups.memory_limits()
         if changed := {group for group, size in self._group_bytes.items() if size != before.get(group)}:
             self._resized.update([id for id in list(self._loads) if os.path.dirname(self._groups.find(id)) in changed])
 
@@ -190,15 +195,19 @@ class Views:
                 log.debug("%s: %s", id, error)
 
     def _renew(self, id: str, directory: Path) -> None:
-        cgroup, now_s = self._groups.find(id), time.monotonic()
+        cgroup = self._groups.find(id)
+        now_s = time.monotonic()
         if (used := proc_files.used_cpu_s(roots(), cgroup)) is None:
             self._loads.pop(id, None)
             return
-        before, (cpu_s, kernel_s) = self._loads.get(id), used
-        load = self._loads[id] = (before or Load(cpu_s=cpu_s, at_s=now_s)).later(cpu_s, now_s, kernel_s)
+        before = self._loads.get(id)
+        (cpu_s, kernel_s) = used
+        load = (before or Load(cpu_s=cpu_s, at_s=now_s)).later(cpu_s, now_s, kernel_s)
+        self._loads[id] = load
         if before is None or not before.is_idle or before.cpu_s != cpu_s or id in self._resized:
             self._resized.discard(id)
-            memory, tasks = proc_files.memory_of(roots(), cgroup), proc_files.tasks_of(roots(), cgroup)
+            memory = proc_files.memory_of(roots(), cgroup)
+            tasks = proc_files.tasks_of(roots(), cgroup)
             _rewrite(directory, proc_files.of_use(memory, load, tasks, _count_in(directory)))
 
     def forget(self, id: str) -> None:

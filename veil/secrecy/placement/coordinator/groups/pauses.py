@@ -65,4 +65,5 @@ class MarkAccount:
     def spend(self, marks: int, per_hour: int, now_s: float) -> None:
         """Adds the group's share of the time since the last call, and subtracts ``marks``."""
         earned = ALLOWANCE_SHARE * per_hour * (now_s - self.at_s) / HOUR_S
-        self.left, self.at_s = min(MARKS_GRANTED, self.left + earned) - marks, now_s
+        self.left = min(MARKS_GRANTED, self.left + earned) - marks
+        self.at_s = now_s

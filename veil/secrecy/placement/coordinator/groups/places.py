@@ -66,7 +66,8 @@ class HeldPlaces:
 
     def take(self) -> list[WaitingLeaf]:
         """Hands over all places as leaves that share one append and one end."""
-        places, self._held = [self._held[key] for key in sorted(self._held)], {}
+        places = [self._held[key] for key in sorted(self._held)]
+        self._held = {}
         expires_s = min(place.expires_s for place in places)
         return [
             replace(place.waiting, accepted=replace(place.waiting.accepted, expires_s=expires_s), together=True)
@@ -85,18 +86,18 @@ class HeldPlaces:
             if key.replica not in answer.held:
                 del self._held[key]
             elif answer.expires_s > place.expires_s:
-                place.expires_s, place.confirmed_s = answer.expires_s, self.local.now()
+                place.expires_s = answer.expires_s
+                place.confirmed_s = self.local.now()
 
     def tick(self) -> Effects:
         """Forgets the places that have ended, and sends the requests that are due."""
-        wall_s, settings = self.local.wall_s(), self.local.settings
+        wall_s = self.local.wall_s()
+        settings = self.local.settings
         self.give_back([key for key, place in self._held.items() if self._is_lost(place)])
         self._returned = [place for place in self._returned if wall_s < place.expires_s]
         until_s = wall_s + int(settings.reserve_s)
-        returned, kept = (
-            self._take_due(self._returned, settings.bound_retry_s),
-            self._take_due(self._held.values(), self._keep_every_s),
-        )
+        returned = self._take_due(self._returned, settings.bound_retry_s)
+        kept = self._take_due(self._held.values(), self._keep_every_s)
         return [
             *(self.local.send(winner, GiveBack(places=places)) for winner, places in returned),
             *(self.local.send(winner, KeepPlaces(places=places, until_s=until_s)) for winner, places in kept),
@@ -113,7 +114,8 @@ class HeldPlaces:
 
     def _take_due(self, places: Iterable[_Place], again_s: float) -> list[tuple[PeerId, RoundPlaces]]:
         """Returns the places whose winners are to be asked now, one item for each winner and round."""
-        now, due = self.local.now(), dict[tuple[PeerId, bytes], list[ReplicaKey]]()
+        now = self.local.now()
+        due = dict[tuple[PeerId, bytes], list[ReplicaKey]]()
         for place in places:
             if now >= place.ask_s:
                 place.ask_s = now + again_s

@@ -132,10 +132,8 @@ class GroupSearches:
         if not is_group(workload.envelope):
             return
         if self._search is None:
-            base, circumstances = (
-                self._host.shards.foreign_appends(shard_of(workload.object_id)),
-                self._host.circumstances(opened.key_of(0)),
-            )
+            base = self._host.shards.foreign_appends(shard_of(workload.object_id))
+            circumstances = self._host.circumstances(opened.key_of(0))
             self._search = _Search(workload, base, circumstances, HeldPlaces(self.local))
             for entry in self._unbound_entries(workload):
                 entry.due_s = min(entry.due_s, self.local.now())
@@ -158,7 +156,8 @@ class GroupSearches:
     def postpone(self, unplaced: Sequence[BacklogEntry], reason: str, message: str) -> Effects | None:
         """Handles replicas that got no place. Returns None if they belong to no group, and so back off alone."""
         key = unplaced[0].wanted.key
-        workload, search = find_workload(self.local.view, key.object_id), self._search_of(key.object_id, key.generation)
+        workload = find_workload(self.local.view, key.object_id)
+        search = self._search_of(key.object_id, key.generation)
         if (
             workload is None
             or workload.generation != key.generation
@@ -215,7 +214,8 @@ class GroupSearches:
         return effects
 
     def _advance(self, search: _Search) -> Effects:
-        shard, settings = shard_of(search.workload.object_id), self.local.settings
+        shard = shard_of(search.workload.object_id)
+        settings = self.local.settings
         workload = find_workload(self.local.view, search.workload.object_id)
         is_current = self._host.shards.is_acting(shard) and self._host.shards.foreign_appends(shard) == search.base
         if workload is None or workload.generation != search.workload.generation or not is_current:
@@ -246,11 +246,10 @@ class GroupSearches:
 
     def _give_up(self, workload: AnchoredWorkload, reason: str, message: str) -> Effects:
         """Gives the places back, and has all missing replicas wait for the same moment."""
-        missing, now = self._unbound_entries(workload), self.local.now()
-        search, account = (
-            self._search_of(workload.object_id, workload.generation),
-            self._accounts.get((workload.object_id, workload.generation)),
-        )
+        missing = self._unbound_entries(workload)
+        now = self.local.now()
+        search = self._search_of(workload.object_id, workload.generation)
+        account = self._accounts.get((workload.object_id, workload.generation))
         effects = self._end(search) if search else []
         if not missing:
             return effects
@@ -261,17 +260,20 @@ class GroupSearches:
             marks_owed=-account.left if account and len(missing) > 1 and reason not in TRANSIENT else 0.0,
             no_room=reason in (*NO_ROOM, reasons.DATA_STAYS),
         )
-        per_hour, chance = self.local.view.policy().replicas_per_hour, self.local.random.bytes(1)[0] / 255
+        per_hour = self.local.view.policy().replicas_per_hour
+        chance = self.local.random.bytes(1)[0] / 255
         circumstances = search.circumstances if search else self._host.circumstances(missing[0].wanted.key)
         for entry in missing if cost.no_room else ():
             entry.decisions = max(entry.decisions, cost.decisions)  # those that found places were in vain, too
-        longest_s, least_s = pause_s(self.local.settings, cost, per_hour, chance), least_pause_s(cost, per_hour, chance)
+        longest_s = pause_s(self.local.settings, cost, per_hour, chance)
+        least_s = least_pause_s(cost, per_hour, chance)
         self._host.backlog.back_off(missing, circumstances, pause_s=longest_s, least_s=least_s)
         if cost.no_room and len(missing) > 1:
             for entry in missing:
                 self._host.conditions.forget(entry.wanted.key)  # the number in the message may have changed
             if reason == reasons.NO_NODE_FITS:
-                reason, message = reasons.NO_ROOM_FOR_GROUP, "the eligible nodes do not accept all of them"
+                reason = reasons.NO_ROOM_FOR_GROUP
+                message = "the eligible nodes do not accept all of them"
             message = f"{_describe_need(len(missing))}, and {message}"
         return effects + self._show(missing, reason, message)
 

@@ -79,7 +79,10 @@ class TakeoverOffers:
 
     def tick(self) -> Effects:
         """Ends the takeovers that got no answer, makes new ones, and sends those that are due."""
-        now, parts, self.awaiting, self.pooling = self.local.now(), self.local.epoch, set(), set()
+        now = self.local.now()
+        parts = self.local.epoch
+        self.awaiting = set()
+        self.pooling = set()
         self._open = {round: offer for round, offer in self._open.items() if now < offer.until_s}
         for heir in self.places.heirs():
             workload = find_workload(self.local.view, heir)
@@ -98,7 +101,8 @@ class TakeoverOffers:
         return is_sealed and not is_outgrown and can_be_appended and can_take_over(workload.envelope)
 
     def _offer(self, workload: AnchoredWorkload, epoch: KeyEpoch) -> None:
-        waiting, heir = self._waiting(workload), workload.object_id
+        waiting = self._waiting(workload)
+        heir = workload.object_id
         vacant = self.places.vacant(heir) if waiting else []
         eligible_peers = eligible_nodes(self.local.view, workload.envelope) if vacant else set()
         by_node: dict[PeerId, dict[int, Bound]] = {}
@@ -128,9 +132,12 @@ class TakeoverOffers:
             places=tuple(places.values()),
             expires_s=self.local.wall_s() + int(settings.round_s),
         )
-        signed, members = self.local.sign(takeover), tuple(range(1, len(epoch.committee) + 1))
-        opened, checked = read_takeover(signed, self.local.cluster)[1], all(place.leaf.checked for place in places.values())
-        base, until_s = self._shards.foreign_appends(shard_of(workload.object_id)), self.local.now() + settings.offer_s
+        signed = self.local.sign(takeover)
+        members = tuple(range(1, len(epoch.committee) + 1))
+        opened = read_takeover(signed, self.local.cluster)[1]
+        checked = all(place.leaf.checked for place in places.values())
+        base = self._shards.foreign_appends(shard_of(workload.object_id))
+        until_s = self.local.now() + settings.offer_s
         self._open[RoundId(opened.round)] = _OpenTakeover(signed, opened, checked, members, base, until_s)
         log.info("takeover %s of %d places", opened.round.hex()[:8], len(places))
 

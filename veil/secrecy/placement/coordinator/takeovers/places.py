@@ -67,12 +67,14 @@ class KnownPlaces:
 
         The holder answers with a renewal, and the reply to that tells it to stop, earlier than at its next regular renewal.
         """
-        leases, self._to_prompt = self._to_prompt, []
+        leases = self._to_prompt
+        self._to_prompt = []
         return [self.local.send(lease.peer, lease.bound) for lease in leases]
 
     def note_status(self, renew: Renew) -> None:
         """Records a vacant place if a holder's changed status says that it has stopped or succeeded."""
-        key, place = key_of(renew.bound.leaf), renew.bound
+        key = key_of(renew.bound.leaf)
+        place = renew.bound
         if not isinstance(place, Bound):
             return
         if renew.status.reason == reasons.STOPPED:
@@ -90,7 +92,8 @@ class KnownPlaces:
 
         A home node's offer without places means that a pool is still being placed, so the workload waits for it.
         """
-        heir, view = ObjectId(offered.object_id), self.local.view
+        heir = ObjectId(offered.object_id)
+        view = self.local.view
         is_home = sender in view.homes(heir)
         if is_home and find_workload(view, heir) is not None:
             awaited_s = 0.0 if offered.places else self.local.settings.offer_s
@@ -107,7 +110,8 @@ class KnownPlaces:
 
     def heirs(self) -> list[ObjectId]:
         """Forgets expired places, and returns the workloads that have or expect a place."""
-        now, longest_s = self.local.now(), self.local.settings.hold_s
+        now = self.local.now()
+        longest_s = self.local.settings.hold_s
         for heir, inheritance in list(self._by_heir.items()):
             inheritance.vacant = {
                 leaf: (place, until_s) for leaf, (place, until_s) in inheritance.vacant.items() if now < until_s

@@ -31,11 +31,13 @@ class WantedPools:
 
     def on_wanted(self, sender: PeerId, request: PoolWanted) -> bool:
         pool_id = ObjectId(request.object_id)
-        workload, is_new = find_workload(self.local.view, pool_id), pool_id not in self._pools
+        workload = find_workload(self.local.view, pool_id)
+        is_new = pool_id not in self._pools
         if workload is None or not workload.envelope.pool or sender not in self.local.view.homes(pool_id):
             return False
         if is_new:
-            envelope, numbers = workload.envelope, range(workload.envelope.replicas)
+            envelope = workload.envelope
+            numbers = range(workload.envelope.replicas)
             places = {
                 number: WantedReplica(pool_id, workload.generation, number, envelope.namespace, envelope.name)
                 for number in numbers
@@ -49,7 +51,9 @@ class WantedPools:
         return key.object_id in self._pools and self._pools[key.object_id].places.pop(key.replica, None) is not None
 
     def tick(self) -> bool:
-        before, now, view = len(self._pools), self.local.now(), self.local.view
+        before = len(self._pools)
+        now = self.local.now()
+        view = self.local.view
         self._pools = {
             pool_id: pool
             for pool_id, pool in self._pools.items()

@@ -60,23 +60,28 @@ class CommitteeQueue:
 
     def use_admission(self) -> None:
         """Notes that the round is open. The next one needs admissions of its own."""
-        self._first_number, self._answers = None, {}
+        self._first_number = None
+        self._answers = {}
 
     def report(self, rounds: Collection[RoundId], waiting: int | None) -> Effects:
         """Tells the members of a change, and repeats it while there is anything to do. ``waiting`` is None for "as before"."""
-        parts, before = self.local.epoch, self._report
+        parts = self.local.epoch
+        before = self._report
         if parts is None or not compatibility.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
             return []
-        stated, waiting = tuple(sorted(rounds))[:ROUNDS_STATED_MAX], before.waiting if waiting is None else waiting
+        stated = tuple(sorted(rounds))[:ROUNDS_STATED_MAX]
+        waiting = before.waiting if waiting is None else waiting
         has_changed = stated != before.rounds or bool(waiting) != (self._first_number is not None)
         if not has_changed and not (self._is_due and (stated or waiting)):
             return []
         number = max(before.number + 1, int(1000 * self.local.clock.now_s()))
-        self._report, self._reported_s = RoundQueue(number=number, rounds=stated, waiting=waiting), self.local.now()
+        self._report = RoundQueue(number=number, rounds=stated, waiting=waiting)
+        self._reported_s = self.local.now()
         if not waiting:
             self.use_admission()
         elif self._first_number is None:
-            self._first_number, self._asked_s = number, self.local.now()
+            self._asked_s = self.local.now()
+            self._first_number = number
         signed = self.local.sign(self._report)
         return [Send(PeerId(peer), signed) for peer in parts.key_epoch.committee]
 

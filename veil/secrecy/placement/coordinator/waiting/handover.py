@@ -41,7 +41,8 @@ class Handover:
 
     def view_changed(self) -> Effects:
         """Tells the new coordinators once a term has ended."""
-        last_term, self._term = self._term, self.local.ranking.term()
+        last_term = self._term
+        self._term = self.local.ranking.term()
         if last_term == self._term:
             return []
         by_report: dict[StillWaiting, list[int]] = {}
@@ -57,7 +58,8 @@ class Handover:
         return effects
 
     def _make_report(self, entry: BacklogEntry, pause: Pause, term: Term) -> StillWaiting:
-        key, now = entry.wanted.key, self.local.now()
+        key = entry.wanted.key
+        now = self.local.now()
         reason, message = self._conditions.last_shown(key)
         return StillWaiting(
             term=term,
@@ -74,7 +76,8 @@ class Handover:
 
     def on_still_waiting(self, sender: PeerId, report: StillWaiting) -> None:
         """Records a report from the node that acted in the last term, or in the present one if this node's view is behind."""
-        object_id, term = ObjectId(report.object_id), self.local.ranking.term()
+        object_id = ObjectId(report.object_id)
+        term = self.local.ranking.term()
         is_recent = report.term == term - 1 and self.local.term_age_s() < HEARD_LEASES * self.local.settings.lease_s
         if (is_recent or report.term == term) and self.local.may_act(sender, shard_of(object_id), Term(report.term)):
             keys = [ReplicaKey(object_id, Generation(report.generation), replica) for replica in report.replicas]
@@ -87,7 +90,8 @@ class Handover:
             entry = self._backlog.get(key) if report.term < self.local.ranking.term() else None
             if entry is not None:
                 self._adopt(entry, report, heard_s)
-                reason, message = condition_of(report.status.reason), report.status.message
+                reason = condition_of(report.status.reason)
+                message = report.status.message
                 effects += self._conditions.show(key, reason, message)
             if entry is not None or self.local.now() > heard_s + HEARD_LEASES * self.local.settings.lease_s:
                 del self._reports[key]

@@ -26,29 +26,35 @@ class RoomNews:
         self._size: Figures | None = None
         """This node's size when it last looked; None while it takes no replicas."""
         self._has_news = False
-        self._check_s = self._send_s = float("-inf")
+        self._check_s = float("-inf")
+        self._send_s = float("-inf")
 
     def replica_ended(self) -> None:
         self._has_news = True
 
     def tick(self) -> Effects:
-        now, renew_s = self.local.now(), self.local.settings.renew_s
+        now = self.local.now()
+        renew_s = self.local.settings.renew_s
         if now >= self._check_s:
             self._check_s = now + renew_s
             self._check_own_room()
         if not self._has_news or now < self._send_s:
             return []
-        self._has_news, self._send_s = False, now + renew_s
+        self._has_news = False
+        self._send_s = now + renew_s
         return [self.local.send(peer, TryAgain()) for peer in self._coordinators()]
 
     def _check_own_room(self) -> None:
-        room, terms = self._room(), self.local.traits.terms()
+        room = self._room()
+        terms = self.local.traits.terms()
         is_closed = room.closed and self.local.traits.share() is None  # beside a closed share, the owner's work may wait for it
         is_open = self.local.epoch is not None and self._can_answer() and not is_closed and not self.local.cut_off()
         size = NOTHING if room.closed else room.total
-        before, self._size = self._size, size if is_open else None
+        before = self._size
+        self._size = size if is_open else None
         if terms != self._terms:
-            self._terms, before = terms, None
+            self._terms = terms
+            before = None
         if self._size is not None and (before is None or any(map(gt, astuple(self._size), astuple(before)))):
             self._has_news = True
 
