@@ -1,4 +1,4 @@
-"""The rules of the tree that import-linter does not hold: small folders, unambiguous names, few arguments, first lines."""
+"""The rules of the tree that import-linter does not hold: small folders, unambiguous names, few arguments, plain lines."""
 
 import ast
 from collections import Counter, defaultdict
@@ -64,6 +64,20 @@ def without_first_line(sources: Mapping[str, str]) -> list[str]:
     return [name for name, line in first_lines.items() if not line.endswith(".")]
 
 
+def several_assignments(sources: Mapping[str, str]) -> Iterator[str]:
+    """Yields each line like ``a, b = x, y`` or ``a = b = x``. Taking one value apart, as in ``a, b = pair``, is one thing."""
+    for name, source in sources.items():
+        for node in nodes_of(source):
+            if isinstance(node, ast.Assign) and (len(node.targets) > 1 or (is_listed(node.targets[0]) and is_listed(node.value))):
+                yield f"{name}:{node.lineno}"
+
+
+def is_listed(node: ast.expr) -> bool:
+    if isinstance(node, ast.IfExp):
+        return is_listed(node.body) and is_listed(node.orelse)
+    return isinstance(node, ast.Tuple | ast.List)
+
+
 def test_no_folder_is_crowded() -> None:
     assert crowded(modules("veil", "controllers", "bench", "tests")) == {}
 
@@ -81,6 +95,10 @@ def test_a_modules_first_line_can_be_read_alone() -> None:
     assert without_first_line(product()) == []
 
 
+def test_a_line_assigns_one_thing() -> None:
+    assert list(several_assignments(product())) == []
+
+
 def test_each_rule_catches_what_breaks_it() -> None:
     assert crowded([f"full/{number}.py" for number in range(FILES_MAX + 1)]) == {"full": FILES_MAX + 1}
     assert ambiguous({"a.py": "class Plan: ...", "b.py": "class Plan: ...\nclass Step: ..."}) == {"Plan": ["a.py", "b.py"]}
@@ -89,3 +107,5 @@ def test_each_rule_catches_what_breaks_it() -> None:
     assert list(overloaded({"a.py": source})) == ["a.py: plain"]
     heads = {"whole.py": '"""Loads keys.\n\nMore."""', "broken.py": '"""Loads keys and\nmore."""', "empty.py": ""}
     assert without_first_line(heads) == ["broken.py", "empty.py"]
+    lines = "a, b = x, y\na = b = x\na, b = (x, y) if z else (y, x)\na, b = pair\npair = x, y"
+    assert list(several_assignments({"a.py": lines})) == ["a.py:1", "a.py:2", "a.py:3"]
