@@ -10,7 +10,7 @@ from veil.base.types import Obj
 from veil.client.kinds import WORKLOADS
 from veil.client.rollouts import RESTARTED_AT
 from veil.host.datasets.site import DatasetFiles
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 from veil.secrecy.objects import revisions
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect

@@ -18,6 +18,7 @@ from tests.unit.host.agent.host import FakePlugins, Host, instance
 from tests.unit.node.world import World
 from veil.base.settings.groups import BackupSettings
 from veil.base.types import Generation, ReplicaKey
+from veil.features.backups.messages import BackupAnswer, BackupOrder
 from veil.features.backups.node.jobs import BackupJobs
 from veil.features.backups.node.local_claims import LocalClaims
 from veil.features.backups.node.work import ClaimWork
@@ -30,7 +31,6 @@ from veil.host.runtime.ports import Container, ContainerSpec
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import Envelope, encode_envelope, object_id
-from veil.model.wire.peers.backups import BackupAnswer, BackupOrder
 from veil.model.wire.scalars import HOOK_TIMEOUT_MAX_S
 from veil.model.wire.steering import Steering
 

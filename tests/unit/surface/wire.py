@@ -1,6 +1,6 @@
 """What nodes of several versions say to each other: names of protocols, and the bytes of the mesh's own messages.
 
-The messages of ``veil.model.wire`` are held by tests/unit/model/wire/vectors/.
+The messages of ``veil.model.wire`` and of the features are held by tests/unit/model/wire/vectors/.
 """
 
 import re

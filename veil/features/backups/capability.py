@@ -7,6 +7,7 @@ from functools import partial
 from veil.api.sources import ApiSources
 from veil.base.types import Obj, ReplicaKey
 from veil.cluster.mesh.ports import Handler
+from veil.features.backups.messages import BACKUP, OLD_BACKUP
 from veil.features.backups.node.jobs import JOBS_S, BackupJobs
 from veil.features.backups.node.ledger import BackupLedger
 from veil.features.backups.node.leftovers import LEFTOVERS_S, BackupLeftovers
@@ -24,7 +25,6 @@ from veil.model.store.names import object_of
 from veil.model.wire import compatibility
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.objects import KINDS, namespace_id
-from veil.model.wire.peers.backups import BACKUP, OLD_BACKUP
 from veil.model.wire.policy import least_version_in
 from veil.model.wire.steering import place_of
 from veil.node.loop import Periodic

@@ -17,13 +17,13 @@ from veil.base.types import ALIAS, LABEL_BORROWER, Obj, PeerId
 from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden, VeilError
 from veil.features.guest_list.hosted import HostedGuests
+from veil.features.guest_list.messages import GUESTS, GuestList, GuestsQuestion, HostedGuest
 from veil.model.manifest.kubernetes.task_pools import is_pool
 from veil.model.rollout.instance import new_instance
 from veil.model.rollout.names import instance_name
 from veil.model.store.names import find_public
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.objects import object_id
-from veil.model.wire.peers.lending import GUESTS, GuestList, GuestsQuestion, HostedGuest
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.containers import container_status
 from veil.node.instances.reports import instance_conditions, plain_status

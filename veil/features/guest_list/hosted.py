@@ -3,9 +3,9 @@
 from msgspec.structs import replace
 
 from veil.base.types import ReplicaKey
+from veil.features.guest_list.messages import TEXT_MAX_CHARS, HostedGuest
 from veil.model.manifest.kubernetes.task_pools import POOL
 from veil.model.wire.peers.containers import CONTAINERS_MAX, ContainerReport
-from veil.model.wire.peers.lending import TEXT_MAX_CHARS, HostedGuest
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.replicas import BoundTemplates
 from veil.node.instances.slot_rules import binding_of

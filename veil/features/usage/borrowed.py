@@ -12,12 +12,12 @@ from collections import defaultdict
 from veil.base.types import NamespaceId, PeerId, namespace_of
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import VeilError, WireInvalid
+from veil.features.usage.messages import STATEMENT, StatementQuestion, UsageStatement
 from veil.features.usage.orders import NamespaceOrders
 from veil.model.store.journal.amounts import SECOND_MS, Amounts
 from veil.model.store.journal.usage import BORROWED, DISPUTED, UsageMeter, UsageSpan
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.lending import STATEMENT, StatementQuestion, UsageStatement
 from veil.node.parts.capability import CoreParts
 
 log = logging.getLogger(__name__)

@@ -15,6 +15,7 @@ from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden, Unavailable, VeilError
 from veil.features.usage.borrowed import FETCH_S, BorrowedHours
 from veil.features.usage.lent import LentHours
+from veil.features.usage.messages import STATEMENT, SUMS, MeterSums, SumsQuestion, UsageSums
 from veil.features.usage.orders import CLOCK_SLACK_MS, NamespaceOrders
 from veil.features.usage.period import edges_of
 from veil.features.usage.report import Record, read_record, rows_of
@@ -23,7 +24,6 @@ from veil.model.store.journal.amounts import DAY_MS, SECOND_MS
 from veil.model.store.rows import NodeRow
 from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.lending import STATEMENT, SUMS, MeterSums, SumsQuestion, UsageSums
 from veil.model.wire.presence import knows
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts

@@ -6,10 +6,10 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from veil.errors import InvalidInput
+from veil.features.usage.messages import STEPS_MAX
 from veil.model.kube_rules.duration import UNITS, parse_duration
 from veil.model.store.journal.amounts import DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS
 from veil.model.store.journal.usage import KEPT_MS, grain_ms
-from veil.model.wire.peers.lending import STEPS_MAX
 
 _STEPS_MS = (SECOND_MS, 10 * SECOND_MS, MINUTE_MS, 5 * MINUTE_MS, HOUR_MS, 6 * HOUR_MS, DAY_MS, 7 * DAY_MS, 70 * DAY_MS)
 

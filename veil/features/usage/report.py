@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from veil.base.types import Obj, PeerId
+from veil.features.usage.messages import UsageSums
 from veil.model.store.journal.amounts import NOTHING, Amounts
 from veil.model.store.journal.usage import BORROWED, DISPUTED, LENT, UsageMeter
-from veil.model.wire.peers.lending import UsageSums
 
 FIELDS = ("cpuHours", "memoryGiBHours", "gpuHours", "diskGiBHours")
 DECIMALS = 12

@@ -6,10 +6,10 @@ from itertools import chain, pairwise
 from veil.base.types import PeerId
 from veil.errors import Forbidden
 from veil.features.usage.lent import LentHours
+from veil.features.usage.messages import StatementLine, StatementQuestion, UsageStatement
 from veil.model.store.journal.usage import LENT, UsageMeter
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.lending import StatementLine, StatementQuestion, UsageStatement
 from veil.node.parts.capability import CoreParts
 
 CHANGES_MAX = 512

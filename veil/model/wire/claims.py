@@ -19,10 +19,11 @@ from veil.errors import Untrusted
 from veil.model.wire.codec import Message
 from veil.model.wire.objects import REPLICAS_MAX, Envelope, object_id
 from veil.model.wire.placement.rounds import Index
-from veil.model.wire.scalars import Bytes16
+from veil.model.wire.scalars import Bytes16, UInt
 from veil.model.wire.steering import ClaimOrigin
 
 _Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
+CopyId = Annotated[str, Meta(max_length=64, pattern=r"^[A-Za-z0-9-]*\Z")]
 
 _AFTER_VOLUME = re.compile(r"-(?P<owner>.+)-(?P<replica>0|[1-9][0-9]{0,3})", re.ASCII)
 
@@ -56,6 +57,14 @@ class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
         """Returns the path below a node's directory of claims. ``line`` is as in :func:`home_name`."""
         directory = f"{self.volume}-{self.replica}" if self.volume else "data"
         return f"{home_name(self.owner_id, self.uid.hex(), line)}/{directory}"
+
+
+class ListedCopy(Message, frozen=True, tag="veil/listed-copy.1"):
+    """Names one backup of a claim. The claim's record stores it, and the claim's status shows it."""
+
+    id: CopyId
+    at_s: Annotated[int, Meta(ge=0, lt=2**36)]
+    size_bytes: UInt = 0
 
 
 def claim_name(volume: str, workload: str, replica: int) -> str:

@@ -10,11 +10,11 @@ import pytest
 
 from veil.features.usage import statements
 from veil.features.usage.capability import UsageCapability
+from veil.features.usage.messages import STATEMENT, StatementLine, StatementQuestion, UsageStatement
 from veil.host.runtime.ports import ContainerState
 from veil.model.store.journal.amounts import Amounts
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.peers.lending import STATEMENT, StatementLine, StatementQuestion, UsageStatement
 
 pytestmark = [pytest.mark.looptime, pytest.mark.long(in_ci=True)]
 

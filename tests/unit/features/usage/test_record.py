@@ -9,13 +9,13 @@ import pytest
 from tests.unit.features.task_pools.pool_world import journal_in
 from veil.base.types import Figures, rfc3339
 from veil.errors import InvalidInput
+from veil.features.usage.messages import STEPS_MAX
 from veil.features.usage.period import edges_of
 from veil.features.usage.report import rows_of
 from veil.model.store.database import open_durable
 from veil.model.store.journal.amounts import DAY_MS, HOUR_MS, NOTHING, Amounts
 from veil.model.store.journal.schema import MIGRATIONS
 from veil.model.store.journal.usage import BORROWED, DISPUTED, KEPT_MS, LENT, UsageMeter, UsageSpan
-from veil.model.wire.peers.lending import STEPS_MAX
 
 NOW_MS = 1_798_807_425_678
 """2027-01-01T12:43:45.678Z"""

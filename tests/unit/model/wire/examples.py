@@ -11,6 +11,7 @@ from typing import Any
 from msgspec import inspect
 
 import veil.model.wire
+from veil.features import modules_named
 from veil.model.wire.codec import Message
 
 FOLDER = Path(__file__).with_name("vectors")
@@ -22,15 +23,16 @@ VECTORS: dict[str, Any] = {
 
 
 def message_types() -> dict[str, type[Message]]:
-    """Every message of veil.model.wire by its tag."""
+    """Every message of veil.model.wire and of the features by its tag."""
     for module in pkgutil.walk_packages(veil.model.wire.__path__, "veil.model.wire."):
         importlib.import_module(module.name)
+    places = ("veil.model.wire.", *(module.__name__ for module in modules_named("messages")))
     found: dict[str, type[Message]] = {}
     waiting = [Message]
     while waiting:
         kind = waiting.pop()
         waiting += kind.__subclasses__()
-        if kind.__struct_config__.tag is not None and kind.__module__.startswith("veil.model.wire."):
+        if kind.__struct_config__.tag is not None and kind.__module__.startswith(places):
             tag = str(kind.__struct_config__.tag)
             assert tag not in found, f"{kind.__name__} and {found.get(tag)} have one tag"
             found[tag] = kind

@@ -2,8 +2,8 @@
 
 The files of ``vectors/`` have one example of each message type, by tag: its fields (bytes in hexadecimal) and its encoding.
 A new type needs one: run this file as a program, which adds what is missing and changes nothing that is there. What it adds
-goes into a file for the type's module, so that two people who add types do not change one file. A vector that fails means that
-the type's bytes have changed: give it a new tag.
+goes into a file for the type's module or feature, so that two people who add types do not change one file. A vector that fails
+means that the type's bytes have changed: give it a new tag.
 """
 
 import hashlib
@@ -194,7 +194,7 @@ def main() -> None:
         if tag not in VECTORS["messages"]:
             message = example(inspect.type_info(kind), count(1))
             assert decode(encode(message), kind) == message
-            path = FOLDER / f"{kind.__module__.rpartition('.')[2]}.json"
+            path = FOLDER / f"{kind.__module__.removesuffix('.messages').rpartition('.')[2]}.json"
             file = FILES.setdefault(path, {}).setdefault("messages", {})
             file[tag] = {"fields": to_json(message), "bytes": encode(message).hex()}
     for name, value in derived().items():

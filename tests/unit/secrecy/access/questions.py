@@ -11,27 +11,28 @@ from tests.unit.node.world import HELLO
 from tests.unit.secrecy.access.whole_node import SPACE, Peer, Whole, bound
 from veil.cluster.light_client.calls import RpcCall, pack_calls
 from veil.errors import VeilError
+from veil.features.autoscaling.messages import AutoscalersQuestion
+from veil.features.backups.messages import BackupOrder, BackupStop
+from veil.features.gitops.messages import SourcesQuestion
+from veil.features.guest_list.messages import GuestsQuestion
+from veil.features.usage.messages import StatementQuestion, SumsQuestion
 from veil.model.wire.channel import Attested, HeadsQuestion, LedgerQuestion
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.codec import Message, encode
 from veil.model.wire.images import ImagePieceQuestion
 from veil.model.wire.merkle import leaf_hash
 from veil.model.wire.peers.audits import AuditQuestion
-from veil.model.wire.peers.autoscalers import AutoscalersQuestion
-from veil.model.wire.peers.backups import BackupOrder, BackupStop
 from veil.model.wire.peers.consents import ConsentsQuestion
 from veil.model.wire.peers.containers import ContainersQuestion
 from veil.model.wire.peers.down_marks import MarkDownQuestion
 from veil.model.wire.peers.execs import AttachOpen, EphemeralAdd, ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.model.wire.peers.kept import KeptContents
-from veil.model.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
 from veil.model.wire.peers.light_client import ChainTip
 from veil.model.wire.peers.logs import LogNext, LogOpen
 from veil.model.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.model.wire.peers.posts import PostQuestion
 from veil.model.wire.peers.roles import RolesQuestion
 from veil.model.wire.peers.services import NamesDeposit, ServicesQuestion, StandbyQuestion
-from veil.model.wire.peers.sources import SourcesQuestion
 from veil.model.wire.peers.status import StatusBatch, StatusRecord
 from veil.model.wire.peers.tasks import TasksQuestion
 from veil.model.wire.peers.updates import KeysDeposit, ObjectKeysQuestion

@@ -14,6 +14,13 @@ from veil.base.types import Clock, Obj, PeerId, metadata_of, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import VeilError
 from veil.features.autoscaling.decision import ABLE, ScalingVerdict
+from veil.features.autoscaling.messages import (
+    AUTOSCALER_STATUS_MAX_BYTES,
+    AUTOSCALERS_MAX,
+    AutoscalersAnswer,
+    AutoscalersQuestion,
+    AutoscalerStatus,
+)
 from veil.features.autoscaling.status import news, status_of
 from veil.model.manifest.autoscalers import KIND
 from veil.model.store.names import object_of
@@ -21,13 +28,6 @@ from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.peers.autoscalers import (
-    AUTOSCALER_STATUS_MAX_BYTES,
-    AUTOSCALERS_MAX,
-    AutoscalersAnswer,
-    AutoscalersQuestion,
-    AutoscalerStatus,
-)
 from veil.model.wire.presence import knows
 from veil.node.instances.events import InstanceEvents
 from veil.secrecy.access.access import Access

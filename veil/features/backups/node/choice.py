@@ -10,7 +10,7 @@ from veil.errors import InvalidInput, NotFound, RestoreNeedsConfirmation
 from veil.features.backups.restic.snapshots import before_losses
 from veil.model.manifest.claims import as_own, claims_of
 from veil.model.store.backups.records import BackedClaim, BackupState
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 
 FIRST_COPY_AFTER_S = 300
 """A new rule waits this long for its first backup: the program has time to start, and a user to restore into a new claim."""

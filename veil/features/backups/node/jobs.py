@@ -9,11 +9,11 @@ from typing import Any
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.types import Clock, PeerId
 from veil.errors import Conflict, LimitExceeded, VeilError
+from veil.features.backups.messages import BACKUP, TEXT_MAX_CHARS, BackupAnswer, BackupOrder, BackupStop
 from veil.features.backups.node.ledger import error_text
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.codec import decode, decode_one_of, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupAnswer, BackupOrder, BackupStop
 from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)

@@ -14,6 +14,7 @@ from typing import Any
 
 from veil.base.types import PeerId, ReplicaKey, namespace_of
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
+from veil.features.backups.messages import BackupOrder
 from veil.features.backups.node.directories import is_empty
 from veil.features.backups.restic.checked_claims import CHECKED, ListableClaim, LocalClaim  # noqa: TID251 - this module does the checks
 from veil.features.backups.restic.repositories import ClaimRepository
@@ -29,7 +30,6 @@ from veil.model.store.projection import Projection
 from veil.model.wire.aliases import public_name_in
 from veil.model.wire.claims import ClaimAddress, address_in, claim_name
 from veil.model.wire.objects import KINDS, Envelope, object_id
-from veil.model.wire.peers.backups import BackupOrder
 from veil.model.wire.steering import place_of, same_place
 
 AGREE_WAIT_S = 60.0

@@ -13,6 +13,7 @@ from veil.base.types import Obj, PeerId, Random, public_name
 from veil.cluster.mesh.places import member_at, node_at
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import Conflict, Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
+from veil.features.backups.messages import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.model.kube_rules.quantity import parse_bytes
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.kubernetes.volume_claims import size_of
@@ -22,7 +23,6 @@ from veil.model.wire import compatibility
 from veil.model.wire.claims import address_at
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.compatibility import release_of
-from veil.model.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.model.wire.presence import knows, read_presence
 from veil.model.wire.steering import place_of
 from veil.secrecy.placement.holder import DataHolder

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.types import Clock, Obj, rfc3339
 from veil.errors import Conflict, NotFound, VeilError
+from veil.features.backups.messages import BackupAnswer
 from veil.features.backups.node.choice import RETRY_S, ClaimBackups, is_due
 from veil.features.backups.node.ledger import BackupLedger, error_text
 from veil.features.backups.node.orders import BackupOrders
@@ -21,7 +22,6 @@ from veil.model.store.backups.records import BackedClaim, BackupState, backed_cl
 from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.compatibility import Release
-from veil.model.wire.peers.backups import BackupAnswer
 from veil.secrecy.objects.claims.views import held_condition
 
 log = logging.getLogger(__name__)

@@ -12,6 +12,7 @@ from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.settings.groups import BackupSettings
 from veil.base.types import Clock, Obj, ObjectId, PeerId
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
+from veil.features.backups.messages import ACCESS_MAX_BYTES, COPIES_LISTED_MAX, TEXT_MAX_CHARS, BackupAnswer, BackupOrder
 from veil.features.backups.node.directories import note_restore, place_aside, was_replaced
 from veil.features.backups.node.local_claims import STOP_WAIT_S, LocalClaims
 from veil.features.backups.restic.checked_claims import LocalClaim
@@ -19,16 +20,8 @@ from veil.features.backups.restic.engine import BackupEngine
 from veil.features.backups.restic.repositories import claim_secret, parse_repository
 from veil.features.backups.restic.snapshots import MadeBackup, StoredBackup
 from veil.model.store.backups.records import BackedClaim
-from veil.model.wire.claims import ClaimAddress
+from veil.model.wire.claims import ClaimAddress, ListedCopy
 from veil.model.wire.objects import object_id
-from veil.model.wire.peers.backups import (
-    ACCESS_MAX_BYTES,
-    COPIES_LISTED_MAX,
-    TEXT_MAX_CHARS,
-    BackupAnswer,
-    BackupOrder,
-    ListedCopy,
-)
 
 ReportStep = Callable[[str], None]
 

@@ -11,10 +11,10 @@ from veil.base.identity import peer_id_text
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
+from veil.features.gitops.messages import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
 from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.peers.sources import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
 from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)

@@ -13,13 +13,13 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Obj, PeerId, namespace_of
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
+from veil.features.gitops.messages import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.features.gitops.node.events import EventsOfSources
 from veil.model.manifest.git_sources import RECORDED
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.peers.sources import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
 

@@ -21,8 +21,7 @@ from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.steering import restoring_of
 from veil.model.store.objects import ObjectStore
-from veil.model.wire.claims import ClaimAddress, address_at
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ClaimAddress, ListedCopy, address_at
 
 RECORD = "ConfigMap"
 RULES_PREFIX = "veil-backup-rules-"

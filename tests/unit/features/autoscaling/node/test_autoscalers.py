@@ -14,13 +14,13 @@ from veil.base.identity import Identity
 from veil.base.types import Obj
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import DeadlineExceeded, Forbidden, VeilError
+from veil.features.autoscaling.messages import AutoscalersAnswer, AutoscalerStatus
 from veil.features.autoscaling.node.autoscalers import Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, AutoscalerStatuses
 from veil.model.manifest.autoscalers import KIND
 from veil.model.rollout.instance import new_instance
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import object_id
-from veil.model.wire.peers.autoscalers import AutoscalersAnswer, AutoscalerStatus
 from veil.model.wire.peers.use import ContainerFigures, InstanceUse
 from veil.model.wire.policy import ClusterPolicy
 from veil.model.wire.presence import Presence

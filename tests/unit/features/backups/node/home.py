@@ -14,6 +14,7 @@ from veil.base.identity import Identity
 from veil.base.types import Obj, PeerId
 from veil.cluster.mesh.ports import Member, PeerState
 from veil.errors import MeshUnavailable, VeilError
+from veil.features.backups.messages import BACKUP, BackupAnswer, BackupOrder
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S
 from veil.features.backups.node.jobs import BackupJobs
 from veil.features.backups.node.ledger import BackupLedger
@@ -28,9 +29,8 @@ from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.steering import places_of, restoring_of, steered_status
 from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
-from veil.model.wire.claims import ClaimAddress
+from veil.model.wire.claims import ClaimAddress, ListedCopy
 from veil.model.wire.codec import encode
-from veil.model.wire.peers.backups import BACKUP, BackupAnswer, BackupOrder, ListedCopy
 from veil.model.wire.presence import Presence, knows
 from veil.model.wire.steering import is_at, place_of
 from veil.secrecy.objects.canonical import Admitted

@@ -15,7 +15,7 @@ from veil.cli.main import INTERRUPTED, run
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.model.manifest.kubernetes.volume_claims import KIND
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 
 Veil = Callable[..., Awaitable[tuple[int, str]]]
 

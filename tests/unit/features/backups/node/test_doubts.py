@@ -5,7 +5,7 @@ import pytest
 from tests.unit.features.backups.node.home import OLD, BackupHome
 from veil.errors import RestoreNeedsConfirmation
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S, ClaimBackups, copy_to_restore
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 
 pytestmark = pytest.mark.looptime
 

@@ -14,6 +14,7 @@ from tests.unit.node.world import HELLO, World
 from veil.base.settings.groups import BackupSettings
 from veil.base.types import PeerId, ReplicaKey
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, NotFound, VeilError
+from veil.features.backups.messages import BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.features.backups.node.jobs import BackupJobs
 from veil.features.backups.node.local_claims import LocalClaims
 from veil.features.backups.node.work import ClaimWork
@@ -22,7 +23,6 @@ from veil.host.agent.volumes.made_claims import NO_DISK, MadeClaims
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import Body, Envelope, encode_envelope, object_id
-from veil.model.wire.peers.backups import BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.model.wire.steering import Steering
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances

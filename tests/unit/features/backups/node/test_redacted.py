@@ -13,7 +13,7 @@ from veil.client.blocking import unix_config
 from veil.client.kinds import CLAIMS
 from veil.model.manifest.kubernetes.volume_claims import KIND
 from veil.model.store.backups.records import RECORD, BackupState, RestoreOrder, as_record, backed_claim, state_name
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 
 PLACE = "sftp://ann@vault.example"
 

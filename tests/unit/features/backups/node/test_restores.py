@@ -14,7 +14,7 @@ from veil.features.backups.node.restores import NODE_WAIT_S
 from veil.model.manifest.claims import terminating
 from veil.model.manifest.kubernetes.volume_claims import KIND
 from veil.model.store.backups.records import RECORD, as_record, state_in, state_name
-from veil.model.wire.peers.backups import ListedCopy
+from veil.model.wire.claims import ListedCopy
 from veil.model.wire.steering import place_of
 from veil.secrecy.objects.claims.views import to_kubernetes
 

@@ -12,12 +12,12 @@ from veil.base.identity import Identity
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
+from veil.features.gitops.messages import SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.sources import SOURCES, Sources
 from veil.model.store.rows import NamespaceRow, NodeRow
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import object_id
-from veil.model.wire.peers.sources import SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.secrecy.homes.acting import ActingHome
 
 pytestmark = pytest.mark.looptime

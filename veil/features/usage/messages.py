@@ -1,19 +1,12 @@
-"""Defines what an organisation's machines tell each other of guests and hours, and what a lender reports to a borrower."""
+"""Defines what an organisation's machines tell each other of hours, and what a lender reports to a borrower."""
 
 from typing import Annotated
 
 from msgspec import Meta
 
 from veil.model.wire.codec import Message
-from veil.model.wire.names import Label
-from veil.model.wire.objects import Name
-from veil.model.wire.peers.containers import CONTAINERS_MAX, ContainerReport
-from veil.model.wire.placement.rounds import Index, InstanceStatus
-from veil.model.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
-
-GUESTS = "guests/1"
-"""This protocol answers a GuestsQuestion of the same organisation with a GuestList; with nothing if the asker has that list.
-"""
+from veil.model.wire.placement.rounds import Index
+from veil.model.wire.scalars import Bytes32, NamespaceField
 
 STATEMENT = "usage-statement/1"
 """This protocol answers a borrower's StatementQuestion with a UsageStatement."""
@@ -26,39 +19,12 @@ STEPS_MAX = 64
 """Into how many steps a period is cut at most."""
 
 _Text = Annotated[str, Meta(max_length=TEXT_MAX_CHARS)]
-_Images = Annotated[tuple[tuple[_Text, _Text], ...], Meta(max_length=CONTAINERS_MAX)]
-"""Holds the name and the image of each container."""
 
 _Moment = Annotated[int, Meta(ge=0, lt=2**46)]
 """Holds Unix milliseconds, in a range that can be shown as a date."""
 
 _Hours = Bytes32
 """Holds the hours of a core, of a GiB of memory, of a GPU and of a GiB of disk, as four big-endian doubles."""
-
-
-class GuestsQuestion(Message, frozen=True, tag="veil/guests-question.1"):
-    known: OptionalDigest = b""
-    """The digest of the last answer."""
-
-
-class HostedGuest(Message, frozen=True, tag="veil/hosted-guest.1"):
-    """Describes another organisation's replica or task. Of its template it has only the containers' names and images."""
-
-    namespace: Name
-    workload: Name
-    generation: UInt
-    replica: Index
-    status: InstanceStatus
-    reports: Annotated[tuple[ContainerReport, ...], Meta(max_length=CONTAINERS_MAX)] = ()
-    containers: _Images = ()
-    init_containers: _Images = ()
-    is_slot: bool = False
-    alias: Label | None = None
-    """What the chain calls the workload, if its name is hidden."""
-
-
-class GuestList(Message, frozen=True, tag="veil/guest-list.1"):
-    guests: tuple[HostedGuest, ...]
 
 
 class StatementQuestion(Message, frozen=True, tag="veil/statement-question.1"):

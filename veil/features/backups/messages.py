@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from veil.model.wire.claims import ClaimAddress
+from veil.model.wire.claims import ClaimAddress, CopyId, ListedCopy
 from veil.model.wire.codec import Message
 from veil.model.wire.released import sentences
 from veil.model.wire.scalars import HOOK_TIMEOUT_MAX_S, Bytes16, UInt
@@ -24,7 +24,6 @@ ACCESS_MAX_BYTES = 32 * 1024
 
 _Text = Annotated[str, Meta(max_length=TEXT_MAX_CHARS)]
 _Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
-_CopyId = Annotated[str, Meta(max_length=64, pattern=r"^[A-Za-z0-9-]*\Z")]
 
 
 class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
@@ -42,7 +41,7 @@ class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
     hook: tuple[str, ...] = ()
     hook_container: str = ""
     hook_timeout_s: Annotated[int, Meta(ge=0, le=HOOK_TIMEOUT_MAX_S)] = 0
-    copy: _CopyId = ""
+    copy: CopyId = ""
     """The backup to restore."""
 
 
@@ -51,12 +50,6 @@ class BackupStop(Message, frozen=True, tag="veil/backup-stop.1"):
 
     id: Bytes16
     claim: ClaimAddress
-
-
-class ListedCopy(Message, frozen=True, tag="veil/listed-copy.1"):
-    id: _CopyId
-    at_s: Annotated[int, Meta(ge=0, lt=2**36)]
-    size_bytes: UInt = 0
 
 
 class BackupProgress(Message, frozen=True, tag="veil/backup-progress.1"):
@@ -73,7 +66,7 @@ class BackupProgress(Message, frozen=True, tag="veil/backup-progress.1"):
 class BackupAnswer(BackupProgress, frozen=True, tag="veil/backup-progress.2"):
     """Adds what a home node has to know before it lets a restore replace data, and after it has cancelled one."""
 
-    earlier: Annotated[tuple[_CopyId, ...], Meta(max_length=COPIES_LISTED_MAX)] | None = None
+    earlier: Annotated[tuple[CopyId, ...], Meta(max_length=COPIES_LISTED_MAX)] | None = None
     """Those of the backups that were made of an earlier claim of that name; None if the node does not say."""
     is_empty: bool = False
     """After a listing: true if the node has no file of the claim."""
