@@ -18,8 +18,8 @@ from veil.base.types import LogOptions, Obj, SystemClock
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.errors import NotFound, VeilError
-from veil.features.gitops.finalizer import is_held
 from veil.host.runtime.ports import ExecSession
+from veil.model.manifest.finalizers.git_sources import is_held
 from veil.model.store.objects import RV_BLOCK, ObjectStore
 from veil.model.wire.aliases import NameKey
 from veil.model.wire.compatibility import ReleaseFeature

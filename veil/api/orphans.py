@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from veil.base.types import Obj
 from veil.cluster.channel.remarks import remark
 from veil.errors import Forbidden, InvalidInput
-from veil.features.gitops.finalizer import is_held
+from veil.model.manifest.finalizers.git_sources import is_held
 from veil.model.manifest.withheld import withheld_from
 
 _POLICIES = ("Orphan", "Background", "Foreground")

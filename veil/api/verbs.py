@@ -50,12 +50,12 @@ from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.cluster.channel.remarks import remark
 from veil.errors import AlreadyExists, Conflict, FieldError, Forbidden, InvalidInput, ManifestInvalid, NotFound
 from veil.features.gitops.editors import is_marked
-from veil.features.gitops.finalizer import terminating, with_finalizer
 from veil.model.kube_rules import patches
 from veil.model.kube_rules.selectors import Match, dig, lasting, selector
 from veil.model.kube_rules.strategic import strategic as strategic_merge
 from veil.model.manifest import earlier_releases
 from veil.model.manifest.claims import terminating as claim_terminating
+from veil.model.manifest.finalizers.git_sources import terminating, with_finalizer
 from veil.model.manifest.git_sources import unmasked
 from veil.model.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.model.manifest.kubernetes.disruption_budgets import is_unshared

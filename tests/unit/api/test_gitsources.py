@@ -9,7 +9,7 @@ from veil.api.kinds import GITSOURCE
 from veil.api.kubernetes.tables import table
 from veil.client.kinds import GITSOURCES
 from veil.errors import Forbidden, InvalidInput
-from veil.features.gitops.finalizer import FINALIZER
+from veil.model.manifest.finalizers.git_sources import FINALIZER
 
 SECRET = "s3cr%t/tok"
 CREDENTIALS = {"username": "bot", "password": SECRET}

@@ -8,7 +8,7 @@ from tests.unit.controllers.gitsource_doubles import workload
 from tests.unit.controllers.gitsource_world import INTERVAL_S, Killed, World
 from veil.client.kinds import GITSOURCES
 from veil.errors import NodeUnavailable
-from veil.features.gitops.finalizer import FINALIZER
+from veil.model.manifest.finalizers.git_sources import FINALIZER
 
 pytestmark = pytest.mark.looptime
 

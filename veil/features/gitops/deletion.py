@@ -10,8 +10,8 @@ from typing import Protocol
 from veil.base.types import Obj, metadata_of
 from veil.client.kinds import GITSOURCES
 from veil.features.gitops.cluster import SyncApi
-from veil.features.gitops.finalizer import FINALIZER, with_finalizer
 from veil.features.gitops.reports import SyncReport
+from veil.model.manifest.finalizers.git_sources import FINALIZER, with_finalizer
 
 
 class Remover(Protocol):

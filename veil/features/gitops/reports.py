@@ -15,8 +15,6 @@ from veil.features.gitops.cluster import SyncApi
 from veil.features.gitops.owner import Identity
 from veil.features.gitops.plan import Left
 from veil.features.gitops.status import (
-    SyncState,
-    conditions,
     counted,
     digests_of,
     display_name,
@@ -25,6 +23,7 @@ from veil.features.gitops.status import (
     listed,
 )
 from veil.features.gitops.unforeseen import as_veil_error
+from veil.model.manifest.finalizers.sync_state import SyncState, conditions
 
 log = logging.getLogger(__name__)
 

@@ -19,8 +19,8 @@ from veil.base.identity import peer_id_text
 from veil.base.types import SHARDS, Clock, Digest, Obj, SystemClock, metadata_of, namespace_of, public_name, rfc3339
 from veil.cluster.mesh.ports import Member, Mesh
 from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, VeilError
-from veil.features.gitops.finalizer import terminating, with_finalizer
 from veil.model.manifest.claims import require_readable
+from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
 from veil.model.manifest.kubernetes.disruption_budgets import is_unshared
 from veil.model.manifest.kubernetes.task_pools import is_task
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -200,10 +200,10 @@ class ChainReader:
     def _find_visible(self, key: Key) -> tuple[ObjectRow, Envelope] | None:
         """Returns an object's row and envelope; None if the API does not show it.
 
-        It hides pools of places, and objects that are being deleted, except GitSources and claims, whose finalizers wait.
+        It hides pools of places, and objects that are being deleted, except of the kinds whose finalizers wait.
         """
         row = self._projection.object(*key)
-        if row is None or (row.deleting and row.kind not in (KINDS["GitSource"], KINDS[CLAIM])):
+        if row is None or (row.deleting and row.kind not in [KINDS[kind] for kind in (*SPEC_FINALIZERS, CLAIM)]):
             return None
         return (row, envelope) if (envelope := envelope_of(row)) is not None and not envelope.pool else None
 
@@ -373,8 +373,8 @@ class ChainReader:
             obj["spec"]["homePeers"] = homes
         if envelope.kind == "Namespace":
             obj["status"]["ownerAccounts"] = self._owner_accounts(row)
-        if envelope.kind == "GitSource":
-            obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(obj)
+        if (finalizer := SPEC_FINALIZERS.get(envelope.kind)) is not None:
+            obj = finalizer.terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else finalizer.with_finalizer(obj)
         if envelope.kind == CLAIM:
             obj = with_deletion_state(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
         if stored is not None and live is None:

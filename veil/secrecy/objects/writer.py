@@ -20,9 +20,9 @@ from veil.cluster.chain.ports import NodeStatus, Objects, Registry
 from veil.cluster.channel.remarks import remark
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
-from veil.features.gitops import finalizer
 from veil.model.kube_rules.quantity import parse_bytes
 from veil.model.manifest.ending import WorkOutcome, ended
+from veil.model.manifest.finalizers.by_kind import FINALIZER_BIT, SPEC_FINALIZERS, finalizer_bits
 from veil.model.manifest.kubernetes.volume_claims import size_of
 from veil.model.manifest.machine_needs import with_contents, with_digests
 from veil.model.manifest.network.services import OPEN, UNLISTED
@@ -230,7 +230,7 @@ class ChainWriter:
             data, annex = encoded.envelope
             await self.copies.keep(encoded.contents, homes)
         expected = row.generation if row else Generation(0)
-        finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
+        finalizers = finalizer_bits(parts.kind, spec)
         with names_in_errors(parts.namespace, parts.name, parts.object_id):
             with while_sending(subject):
                 generation, has_demand = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
@@ -364,7 +364,9 @@ class ChainWriter:
             self._announcing.announce_write(row.object_id)
             if contents := [*filter(None, (annex, noted.content))]:
                 await self.copies.keep(contents, self._homes(parts.namespace or parts.name))
-            finalizers = (await self._chain.object_state(row.kind, row.object_id)).finalizers if parts.kind == "GitSource" else 0
+            finalizers = 0
+            if parts.kind in SPEC_FINALIZERS:
+                finalizers = (await self._chain.object_state(row.kind, row.object_id)).finalizers
         with names_in_errors(parts.namespace, parts.name, parts.object_id), while_sending(subject):
             generation = await self._objects.apply_object(row.kind, row.object_id, row.generation, data, finalizers=finalizers)
         self._announcing.announce_block(row.object_id)
@@ -518,7 +520,7 @@ class ChainWriter:
     async def _give_finalizer(self, row: ObjectRow, subject: str, namespace: str, name: str) -> Generation:
         with names_in_errors(namespace, name, row.object_id), while_sending(subject, "deleted"):
             generation = await self._objects.apply_object(
-                row.kind, row.object_id, row.generation, row.envelope, finalizers=finalizer.BIT
+                row.kind, row.object_id, row.generation, row.envelope, finalizers=FINALIZER_BIT
             )
         await self._read_back.wait(
             f"{subject} has its finalizer", lambda: self._projection.object(row.kind, row.object_id) != row
@@ -532,7 +534,7 @@ class ChainWriter:
         row = self._projection.object(kind, row_id)
         if row is None or not row.deleting:
             return
-        await self._chain.remove_finalizer(kind, row_id, finalizer.BIT)
+        await self._chain.remove_finalizer(kind, row_id, FINALIZER_BIT)
         subject = f"{obj['kind']} {_full_name(obj['metadata'].get('namespace', ''), obj['metadata']['name'])}"
         await self._read_back.wait(f"{subject} is released on the chain", lambda: self._projection.object(kind, row_id) != row)
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.node.owners.homes import HOLD, Homes, config, namespace, pod, reference
 from tests.unit.node.records.home import claim, deployment
 from veil.errors import ManifestInvalid, Refused
-from veil.features.gitops.finalizer import FINALIZER
+from veil.model.manifest.finalizers.git_sources import FINALIZER
 from veil.model.rollout.instance import desired_of
 
 

@@ -13,7 +13,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Digest, Obj
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import LimitExceeded, MeshUnavailable
-from veil.features.gitops.finalizer import FINALIZER
+from veil.model.manifest.finalizers.git_sources import FINALIZER
 from veil.model.manifest.withheld import withheld_from
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import KINDS, Envelope, object_id

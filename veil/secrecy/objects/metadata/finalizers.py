@@ -2,14 +2,14 @@
 
 The registry accepts no write to an object that it is deleting, and programs remove their finalizers one by one. So a deletion
 that waits is a mark in the envelope, and the registry deletes the object afterwards. It may then wait again, for a claim's
-programs or a GitSource's objects.
+programs or for a finalizer that the spec asks for.
 """
 
 from collections.abc import Iterable
 
 from veil.base.types import Obj, metadata_of, rfc3339
-from veil.features.gitops.finalizer import FINALIZER
 from veil.model.manifest.fates.metadata import FINALIZERS
+from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZER_NAMES
 from veil.model.manifest.kubernetes.once import is_once
 from veil.model.manifest.withheld import WITHHELD
 from veil.model.wire.steering import DELETION_GRACE_MAX_S, Steering
@@ -69,6 +69,7 @@ def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_endin
         key: value for key, value in metadata.items() if key != "finalizers" and (is_ending or not key.startswith("deletion"))
     }
     if steering.deleted_at:
-        names = [name for name in names if name not in (*CASCADES, FINALIZER)] + [steering.cascade] * bool(steering.cascade)
+        names = [name for name in names if name not in (*CASCADES, *SPEC_FINALIZER_NAMES)]
+        names += [steering.cascade] * bool(steering.cascade)
         rest |= {"deletionTimestamp": rfc3339(steering.deleted_at), "deletionGracePeriodSeconds": steering.grace or 0}
     return rest | ({"finalizers": names} if names else {})

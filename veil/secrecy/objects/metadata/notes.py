@@ -7,7 +7,7 @@ annotations that only this node has survive when new notes arrive.
 import msgspec
 
 from veil.base.types import ALIAS, Obj
-from veil.features.gitops.finalizer import FINALIZER
+from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZER_NAMES
 from veil.model.manifest.values.container_resources import RESERVED_ONLY
 from veil.model.manifest.withheld import WITHHELD
 from veil.model.rollout.names import RUNS_ON, TEMPLATE_GENERATION, TO_END
@@ -48,14 +48,14 @@ class _NotesMark(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def notes_of(obj: Obj) -> ObjectNotes:
-    """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
+    """Returns the notes that an object has on this node. A finalizer that follows from the spec is no note."""
     metadata = obj["metadata"]
     entries = metadata.get("ownerReferences")
     annotations = metadata.get("annotations") or {}
     references = [reference for reference in entries if isinstance(reference, dict)] if isinstance(entries, list) else []
     return ObjectNotes(
         annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},
-        finalizers=[name for name in finalizers_of(obj) if name != FINALIZER],
+        finalizers=[name for name in finalizers_of(obj) if name not in SPEC_FINALIZER_NAMES],
         references=references,
         owners={uid: owner for uid, owner in _read_mark(metadata).owners.items() if uid in map(uid_in, references)},
     )
@@ -79,7 +79,7 @@ def with_notes(metadata: Obj, notes: ObjectNotes, digest: bytes) -> Obj:
     replaced_names = set(previous_mark.annotations)
     local = {name: text for name, text in (metadata.get("annotations") or {}).items() if name not in replaced_names}
     mark = msgspec.json.encode(_NotesMark(digest, sorted(shared), notes.owners), order="deterministic").decode()
-    finalizers = [*notes.finalizers, *(name for name in finalizers_of({"metadata": metadata}) if name == FINALIZER)]
+    finalizers = [*notes.finalizers, *(name for name in finalizers_of({"metadata": metadata}) if name in SPEC_FINALIZER_NAMES)]
     fields = zip(FIELDS, (local | shared | {SHOWN_NOTES: mark}, finalizers, notes.references), strict=True)
     return {key: value for key, value in metadata.items() if key not in FIELDS} | {key: value for key, value in fields if value}
 

@@ -5,11 +5,9 @@ is done. A person who takes it away ends the deletion at once, and what was appl
 """
 
 from veil.base.types import Obj, metadata_of
-from veil.features.gitops.status import SyncState, conditions
+from veil.model.manifest.finalizers.sync_state import SyncState, conditions
 
 FINALIZER = "veil.dev/applied-objects"
-BIT = 1
-"""The registry has the finalizer as this bit."""
 
 BEING_DELETED = "BeingDeleted"
 _MESSAGE = "it is being deleted: a home node first removes the objects that were applied from it"
