@@ -89,7 +89,7 @@ async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = t
             cluster.report(bound)
         await asyncio.sleep(SETTLE_S)
         await cluster.play(asking=False)
-        while cluster.parts.traffic.service_directory.is_listening:  # a home node that has just started gives no names
+        while cluster.parts.routing.service_directory.is_listening:  # a home node that has just started gives no names
             await cluster.play(asking=False)
         await cluster.play()
         assert cluster.parts.state.store.count("Instance") == replicas, "the node does not show all replicas"

@@ -39,7 +39,7 @@ from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
 from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
 from veil.model.wire.sealed import make_part, new_content_key, pad_to_class, unpad
 from veil.node import duties, node
-from veil.node.parts import cluster_state, foundation, listeners, machine_hosting
+from veil.node.parts import cluster_state, listeners, local_resources, machine_hosting
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.peers.reachability import SERVICE_PORT
 from veil.node.peers.services import PERIOD_S, SERVICES
@@ -144,7 +144,7 @@ class MadeUpCluster:
         """How many bytes of names the node has sent."""
         self.switch: Callable[[str], None] = lambda cause: None
         """Is told what the processor works on from now on: a request's protocol, OTHERS, or nothing for the node's loops."""
-        self._mesh, self._own = mesh, parts.base.identity
+        self._mesh, self._own = mesh, parts.local.identity
         others = (Identity(Secret(sha256(b"node %d" % number))) for number in range(1, nodes))
         self._others = {one.peer_id: _Other(one) for one in others}
         self._block, self._numbers = 0, itertools.count(1)
@@ -155,7 +155,7 @@ class MadeUpCluster:
     def write(self, *changes: Change) -> None:
         """Adds a block."""
         self._block += 1
-        now_s = int(self.parts.base.clock.now_s())
+        now_s = int(self.parts.local.clock.now_s())
         with self.parts.state.projection.batch() as writer:
             writer.begin_block(self._block, now_s)
             for change in changes:
@@ -295,38 +295,38 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
     keys = EpochKeys(epoch=EPOCH, committee=(identity.peer_id,), threshold=1, encryptor=FakeEncryptor(EPOCH))
     active_and_next = itertools.cycle((keys, None))
     with (
-        patch.object(foundation, "SystemClock", LoopClock),
+        patch.object(local_resources, "SystemClock", LoopClock),
         patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: mesh),
         patch.object(machine_hosting, "make_services", lambda *_: carrier),
         patch.object(listeners, "_pids", lambda *_: {}),
         patch.object(duties, "sealing_keys", lambda epoch: next(active_and_next)),
     ):
-        base = foundation.make_foundation(settings)
-        base.chain.cluster = CLUSTER
-        base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
-        parts = make_parts(base)
-        parts.upkeep.channel._reach_head = AsyncMock(return_value=True)
-        parts.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
-        parts.work.hosting.start = AsyncMock()  # type: ignore[method-assign]
+        local = local_resources.make_local_resources(settings)
+        local.chain.cluster = CLUSTER
+        local.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
+        parts = make_parts(local)
+        parts.writers.channel._reach_head = AsyncMock(return_value=True)
+        parts.writers.membership._publish = AsyncMock()  # type: ignore[method-assign]
+        parts.replicas.hosting.start = AsyncMock()  # type: ignore[method-assign]
         parts.health.readiness.log_changes = Mock()  # type: ignore[method-assign]
-        parts.traffic.reachability._answers = _accepts
-        parts.work.placement.local.cut_off = lambda: False
+        parts.routing.reachability._answers = _accepts
+        parts.replicas.placement.local.cut_off = lambda: False
         parts.state.follower.caught_up = True
         work = duties.Duties(parts)
-        parts.later_parts.loops = work.loops()
+        parts.forward.loops = work.loops()
         cluster = MadeUpCluster(parts, mesh, nodes)
         cluster.found()
         await mesh.start()
-        await parts.upkeep.membership.sync()
+        await parts.writers.membership.sync()
         carrier.tell([ServedInstance(address="", namespace=NAMESPACE, names=("here",), own=True)])
         await node._start_work(parts, work)
         tasks = [asyncio.ensure_future(run()) for name, run in node._tasks(parts, work) if name not in LEFT_OUT]
-        logging.getLogger().addHandler(base.faults)
+        logging.getLogger().addHandler(local.faults)
         try:
             yield cluster
-            assert not base.faults.problem, f"a loop failed, so its work is not measured: {base.faults.problem}"
+            assert not local.faults.problem, f"a loop failed, so its work is not measured: {local.faults.problem}"
         finally:
-            logging.getLogger().removeHandler(base.faults)
+            logging.getLogger().removeHandler(local.faults)
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)

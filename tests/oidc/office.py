@@ -64,7 +64,7 @@ class Office:
         settings = NodeSettings(directory=self.directory, name="berlin", rpc_urls=(), contract="", oidc=oidc, **places)
         self.endpoint, self.node = Endpoint(settings), FakeNode(self.directory)
         base = Mock(settings=settings, endpoint=self.endpoint, clock=self.clock, random=SystemRandom())
-        self._capability = SignInCapability(Mock(base=base))
+        self._capability = SignInCapability(Mock(local=base))
         sources = self._capability.extend_api(self.node.sources)
         self.sign_ins, authorizer = sources.sign_ins, Authorizer(lambda: RolesInEffect(bindings=[SHOP_EDITS]))
         self.node.give(sign_ins=self.sign_ins, authenticators=sources.authenticators, authorizer=authorizer)

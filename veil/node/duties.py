@@ -30,7 +30,7 @@ from veil.node.instances.reports import SHOWS_S
 from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.capability import refuse_repeats
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.node.peers.containers import REPORTS_REST_S
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
@@ -65,7 +65,7 @@ class Duties:
         self._parts = parts
         self.figures = FigureFilter()
         """This filter of the log's handler keeps the resource amounts of this node's Instances out of the log."""
-        if (slots := parts.work.hosting.slots) is not None:
+        if (slots := parts.replicas.hosting.slots) is not None:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
         self._retries: dict[str, asyncio.TimerHandle] = {}
@@ -79,14 +79,14 @@ class Duties:
         parts = self._parts
         once_caught_up = partial(Periodic, needs_chain=True)
         protocols = parts.protocols
-        upkeep = parts.upkeep
-        hosting = parts.work.hosting
-        quiet_renewals = parts.work.placement.local.settings.quiet_renewals
+        writers = parts.writers
+        hosting = parts.replicas.hosting
+        quiet_renewals = parts.replicas.placement.local.settings.quiet_renewals
         table = [
             Periodic(Duty.OBJECTS, parts.state.reader.sync, POLL_S),
             Periodic("name keys", parts.state.name_keys.sync, POLL_S, woken_by_registry=True),
             Periodic(Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S, rest_s=APPENDS_REST_S),
-            Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, POLL_S),
+            Periodic(Duty.MEMBERSHIP, writers.membership.sync, POLL_S),
             once_caught_up(Duty.ACTING, parts.state.acting.sync, POLL_S),
             Periodic(Duty.KEY_EPOCH, self._sync_epochs, POLL_S),
             once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
@@ -100,19 +100,19 @@ class Duties:
             Periodic("health", self._sync_health, HEALTH_S),
             Periodic("own absence", self._sync_absence, POLL_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
-            Periodic("API's certificate", parts.base.endpoint.renew, certificates.POLL_S),
+            Periodic("API's certificate", parts.local.endpoint.renew, certificates.POLL_S),
             Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.POLL_S),
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
             Periodic("data of deleted claims", self._prune_claims, PRUNE_S, removes=True, all_signers=True),
-            Periodic("unnamed contents", upkeep.sweep.sync, PRUNE_S if parts.base.small else SWEEP_S, removes=True),
+            Periodic("unnamed contents", writers.sweep.sync, PRUNE_S if parts.local.small else SWEEP_S, removes=True),
             Periodic("unused name keys", parts.state.name_keys.sweep, PRUNE_S, removes=True),
             once_caught_up("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
             Periodic("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),
             Periodic("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
             Periodic("journal's disk", parts.health.disk.sync, CHECK_S),
             Periodic(Duty.IMAGES, self._sync_images, RESYNC_S),
-            Periodic("signers of images", parts.work.allowed_images.signed.sync, POLL_S),
+            Periodic("signers of images", parts.replicas.allowed_images.signed.sync, POLL_S),
             Periodic("draining", self.sync_draining, DRAIN_S),
             once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
             once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
@@ -120,9 +120,9 @@ class Duties:
             once_caught_up(
                 Duty.CONTAINERS, protocols.containers.sync, WORDS_S, rest_s=REPORTS_REST_S, woken_by_kinds=("Instance",)
             ),
-            Periodic("logs of child processes", ChildLogs(parts.base.settings.directory).sync, LOGS_S),
-            once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
-            once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),
+            Periodic("logs of child processes", ChildLogs(parts.local.settings.directory).sync, LOGS_S),
+            once_caught_up(Duty.ENDINGS, writers.endings.sync, RESYNC_S),
+            once_caught_up(Duty.EVERYWHERE, writers.replica_counts.sync, RESYNC_S),
             once_caught_up(Duty.DATA, self._sync_claims, RESYNC_S),
             *hosting.loops(),
             once_caught_up(Duty.SERVICES, self._sync_services, DIRECTORY_S * quiet_renewals, rest_s=SERVICES_REST_S),
@@ -143,7 +143,7 @@ class Duties:
     def _guard_with_chain(self, loop: Periodic) -> Work:
         """Returns the loop's work, which does nothing while the node's view is less complete than the loop needs."""
         follower = self._parts.state.follower
-        channel = self._parts.upkeep.channel
+        channel = self._parts.writers.channel
 
         async def work_if_current() -> None:
             if not follower.caught_up:
@@ -162,13 +162,13 @@ class Duties:
     def _wake_after(self, name: str, pause_s: float) -> None:
         if name in self._retries:
             self._retries[name].cancel()
-        self._retries[name] = asyncio.get_running_loop().call_later(pause_s, self._parts.later_parts.wake, name)
+        self._retries[name] = asyncio.get_running_loop().call_later(pause_s, self._parts.forward.wake, name)
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
-        base = self._parts.base
-        capacity = self._parts.work.hosting.capacity
-        off_duty = not is_within(base.settings.hours, base.clock.now_s())
+        local = self._parts.local
+        capacity = self._parts.replicas.hosting.capacity
+        off_duty = not is_within(local.settings.hours, local.clock.now_s())
         if off_duty != capacity.off_duty:
             log.info(
                 "VEIL_HOURS: %s",
@@ -177,25 +177,25 @@ class Duties:
                 else "this node accepts replicas again",
             )
         capacity.off_duty = off_duty
-        self._parts.work.draining.sync(off_duty=off_duty)
+        self._parts.replicas.draining.sync(off_duty=off_duty)
 
     async def _sync_absence(self) -> None:
         self._parts.health.absence.check()
-        self._parts.upkeep.membership.announce()
+        self._parts.writers.membership.announce()
 
     async def _sync_images(self) -> None:
         """Fetches the list of allowed images, and reports to the members once it is here."""
-        allowed = self._parts.work.allowed_images
+        allowed = self._parts.replicas.allowed_images
         before = allowed.root
         try:
             await allowed.sync()
         finally:
             if allowed.root != before:
-                self._parts.later_parts.wake(Duty.MEMBERSHIP)
+                self._parts.forward.wake(Duty.MEMBERSHIP)
 
     async def _sync_epochs(self) -> None:
         """Loads key epochs. A new epoch needs the workloads' demands, and a retired one ends the rounds that began in it."""
-        if self._parts.base.chain.endpoints.are_unchecked:  # each try would read all keys, and then wait for the registry
+        if self._parts.local.chain.endpoints.are_unchecked:  # each try would read all keys, and then wait for the registry
             return
         epochs = self._parts.keys.epochs
         before = (epochs.next_parts, epochs.last_parts)
@@ -203,14 +203,14 @@ class Duties:
             await epochs.sync()
         finally:
             if before != (after := (epochs.next_parts, epochs.last_parts)):
-                self._parts.work.placement.set_epoch(epochs.parts, after[1])
-                self._parts.later_parts.wake(Duty.DEMANDS)
+                self._parts.replicas.placement.set_epoch(epochs.parts, after[1])
+                self._parts.forward.wake(Duty.DEMANDS)
 
     async def _sync_agent(self) -> None:
-        base = self._parts.base
+        local = self._parts.local
         state = self._parts.state
-        placement = self._parts.work.placement
-        peer = base.identity.peer_id
+        placement = self._parts.replicas.placement
+        peer = local.identity.peer_id
         caught_up = state.follower.caught_up
         if caught_up and peer not in state.projection.members():
             placement.give_up()
@@ -225,72 +225,72 @@ class Duties:
             caught_up=caught_up,
             permit=placement.permit,
             owns=state.viewpoint.owns,
-            node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.status_of),
+            node=LocalNode(place_of(peer), partial(opened_size, local.identity), placement.status_of),
             templates=self._templates,
         )
-        desired = self._parts.work.updated_objects.apply_to(desired, bindings)
+        desired = self._parts.replicas.updated_objects.apply_to(desired, bindings)
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
-        grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
+        grace = Grace(most_s=local.settings.grace_max_s, at_once=placement.at_once)
         self.figures.learn(instance.resources for instance in desired.values())
-        hosting = self._parts.work.hosting
+        hosting = self._parts.replicas.hosting
         (hosting.slots or hosting.agent).set_desired(desired, ended, grace=grace)
 
     async def _sync_placement(self) -> None:
         store = self._parts.state.store
-        placement = self._parts.work.placement
+        placement = self._parts.replicas.placement
         placement.set_wanted(wanted_replicas(store, placement.coordinates), ending_replicas(store, placement.coordinates))
 
     async def _drop_foreign(self) -> None:
         state = self._parts.state
-        coordinates = self._parts.work.placement.coordinates
+        coordinates = self._parts.replicas.placement.coordinates
         drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
         state.reports.drop_unheard(coordinates, state.viewpoint.is_home, self._parts.protocols.viewing.lists)
         state.reports.former_holders.review()
 
     async def _sync_services(self) -> None:
-        traffic = self._parts.traffic
-        await traffic.calling.sync()
-        await traffic.service_directory.sync()
-        if traffic.service_directory.awaits_first_answer:
-            asyncio.get_running_loop().call_later(SOON_S, self._parts.later_parts.wake, Duty.SERVICES)
+        routing = self._parts.routing
+        await routing.calling.sync()
+        await routing.service_directory.sync()
+        if routing.service_directory.awaits_first_answer:
+            asyncio.get_running_loop().call_later(SOON_S, self._parts.forward.wake, Duty.SERVICES)
 
     async def _sync_claims(self) -> None:
-        await self._parts.upkeep.claim_endings.sync()
-        await self._parts.upkeep.claim_places.sync()
+        await self._parts.writers.claim_endings.sync()
+        await self._parts.writers.claim_places.sync()
 
     async def _prune_claims(self) -> None:
-        place = place_of(self._parts.base.identity.peer_id)
-        await self._parts.work.hosting.keep_claims(kept_data(self._parts.state.projection, place))
+        place = place_of(self._parts.local.identity.peer_id)
+        await self._parts.replicas.hosting.keep_claims(kept_data(self._parts.state.projection, place))
 
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs
         epochs = [keys for parts in (keeper.parts, keeper.next_parts) if (keys := sealing_keys(parts))]
-        placement = self._parts.work.placement
+        placement = self._parts.replicas.placement
         held = [binding for binding in placement.bindings() if not placement.is_outlived(binding.object_id)]
-        await self._parts.upkeep.writer.demands.complete(epochs, held)
+        await self._parts.writers.writer.demands.complete(epochs, held)
 
     async def _complete_copies(self) -> None:
-        await self._parts.upkeep.replication.sync()
-        await self._parts.upkeep.resealing.sync()
-        await self._parts.upkeep.notes.sync()
-        await self._parts.upkeep.writer.name_keys.sync()
+        await self._parts.writers.replication.sync()
+        await self._parts.writers.resealing.sync()
+        await self._parts.writers.notes.sync()
+        await self._parts.writers.writer.name_keys.sync()
         self._parts.state.name_keys.note_use()
 
     async def _check_shown(self) -> None:
         self._parts.state.reports.check_permissions()
         if self._parts.state.reports.check_shown():
-            self._parts.later_parts.wake(Duty.STATUS)
+            self._parts.forward.wake(Duty.STATUS)
 
     async def _sync_status(self) -> None:
         self._parts.state.reports.refresh_workloads()
         self._parts.state.reports.events.prune()
 
     async def _prune_transcripts(self) -> None:
-        self._parts.work.transcripts.prune()
+        self._parts.replicas.transcripts.prune()
 
     async def _sync_health(self) -> None:
         health = self._parts.health
         await health.conditions.sync()
         health.events.sync()
         health.readiness.log_changes()
-        self._parts.base.endpoint.write_status(self._parts.listeners.pids())
+        self._parts.local.endpoint.write_status(self._parts.listeners.pids())

@@ -24,8 +24,8 @@ from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
 from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
-from veil.node.parts.foundation import Foundation, make_foundation
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
+from veil.node.parts.local_resources import LocalResources, make_local_resources
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 
@@ -40,16 +40,16 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
 
     ``words`` returns the explanations of status reasons, for the console. Raises what a part cannot recover from.
     """
-    base = make_foundation(settings)
-    logging.getLogger().addHandler(base.faults)
-    parts = await _assemble(base, stop, words)
+    local = make_local_resources(settings)
+    logging.getLogger().addHandler(local.faults)
+    parts = await _assemble(local, stop, words)
     if parts is None:
         return
     try:
         duties = Duties(parts)
         for handler in logging.getLogger().handlers:
             handler.addFilter(duties.figures)
-        parts.later_parts.loops = duties.loops()
+        parts.forward.loops = duties.loops()
         await _join_mesh(parts)
         await _listen(parts)
         await _start_work(parts, duties)
@@ -63,24 +63,24 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         await asyncio.to_thread(traces.end)
 
 
-async def _assemble(base: Foundation, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
+async def _assemble(local: LocalResources, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
     """Starts the chain's client and the runtime's, then makes the parts. Returns None if ``stop`` is set first.
 
-    Unless it returns parts, it closes the foundation.
+    Unless it returns parts, it closes the local resources.
     """
     async with AsyncExitStack() as undo:
-        undo.callback(base.journal.close)
-        undo.push_async_callback(base.chain.close)
-        if not await start_chain(base, stop) or not await until_available(base.runtime.start_driver, stop):
+        undo.callback(local.journal.close)
+        undo.push_async_callback(local.chain.close)
+        if not await start_chain(local, stop) or not await until_available(local.runtime.start_driver, stop):
             return None
-        undo.push_async_callback(base.runtime.close)
-        parts = make_parts(base, words)
+        undo.push_async_callback(local.runtime.close)
+        parts = make_parts(local, words)
         undo.pop_all()
     return parts
 
 
 async def _join_mesh(parts: NodeParts) -> None:
-    settings = parts.base.settings
+    settings = parts.local.settings
     mesh = parts.state.mesh
     if settings.otlp_endpoint:
         traces.begin(settings.otlp_endpoint, settings.name)
@@ -91,13 +91,13 @@ async def _join_mesh(parts: NodeParts) -> None:
 
 async def _listen(parts: NodeParts) -> None:
     """Opens the API's listeners, the ceremony's socket and the console."""
-    endpoint = parts.base.endpoint
+    endpoint = parts.local.endpoint
     api = parts.listeners.api
     context = endpoint.tls.context()
     parts.health.conditions.begin()
     await api.listen_unix(endpoint.socket)
     await parts.protocols.posts.listen()
-    visible = partial(visible_to_controllers, coordinates=parts.work.placement.coordinates, acts=parts.state.acting.acts_on)
+    visible = partial(visible_to_controllers, coordinates=parts.replicas.placement.coordinates, acts=parts.state.acting.acts_on)
     await api.listen_controllers(endpoint.controllers_socket, visible)
     endpoint.announce(await _listen_tls(parts, context))
     await parts.listeners.console.open()
@@ -105,7 +105,7 @@ async def _listen(parts: NodeParts) -> None:
 
 async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
     """Listens, and returns the port. Only the port of the last start may be replaced if it is taken. Raises ConfigInvalid."""
-    endpoint = parts.base.endpoint
+    endpoint = parts.local.endpoint
     api = parts.listeners.api
     wanted = endpoint.wanted_port()
     try:
@@ -119,9 +119,9 @@ async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
 
 async def _start_work(parts: NodeParts, duties: Duties) -> None:
     """Subscribes to changes, then starts placement and the agent. A node outside its hours makes no offer at any time."""
-    placement = parts.work.placement
-    channel = parts.upkeep.channel
-    wake = parts.later_parts.wake
+    placement = parts.replicas.placement
+    channel = parts.writers.channel
+    wake = parts.forward.wake
 
     def on_coordination_change() -> None:
         parts.listeners.api.reset_watches()
@@ -134,21 +134,21 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     placement.subscribe_coordination(on_coordination_change)
     await duties.sync_draining()
     await placement.start()
-    await parts.work.hosting.start()
+    await parts.replicas.hosting.start()
 
 
 def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
     """Returns everything that runs for as long as the node does, by name."""
     return [
-        *((loop.name, loop.run) for loop in parts.later_parts.loops.values()),
+        *((loop.name, loop.run) for loop in parts.forward.loops.values()),
         ("follow the chain", partial(_follow_chain, parts)),
-        ("controllers", parts.upkeep.controllers.run),
+        ("controllers", parts.writers.controllers.run),
         ("mesh changes", partial(_follow_mesh, parts, woken_by_mesh(duties.table))),
     ]
 
 
 async def _follow_chain(parts: NodeParts) -> None:
-    await check_assumed_chain(parts.base, parts.state.follower)
+    await check_assumed_chain(parts.local, parts.state.follower)
     async with asyncio.TaskGroup() as group:
         group.create_task(restart_on_error("read the chain", parts.state.follower.run))
         group.create_task(restart_on_error("watch for a standstill", partial(_watch_standstills, parts)))
@@ -156,33 +156,33 @@ async def _follow_chain(parts: NodeParts) -> None:
 
 
 async def _watch_standstills(parts: NodeParts) -> None:
-    base = parts.base
+    local = parts.local
     state = parts.state
 
     def on_change() -> None:
-        parts.upkeep.channel.follow_policy()
-        parts.later_parts.wake(*parts.later_parts.loops)
+        parts.writers.channel.follow_policy()
+        parts.forward.wake(*parts.forward.loops)
         parts.listeners.api.reset_watches()
 
     watch = StandstillWatch(
-        directory=base.settings.directory,
-        blocks=MissingBlocks(base.chain.sender, base.clock),
+        directory=local.settings.directory,
+        blocks=MissingBlocks(local.chain.sender, local.clock),
         projection=state.projection,
         mesh=state.mesh,
-        clock=base.clock,
+        clock=local.clock,
         on_change=on_change,
         light_client=state.light_client,
     )
-    base.chain.set_standstill_source(watch.standstill)
+    local.chain.set_standstill_source(watch.standstill)
     state.follower.is_chain_live = watch.is_live
     state.follower.last_read_failure = lambda: watch.failure
     await watch.run()
 
 
 async def _catch_up(parts: NodeParts) -> None:
-    await parts.state.follower.catch_up(parts.upkeep.channel.catch_up)
-    parts.upkeep.channel.follow_policy()
-    for name, loop in parts.later_parts.loops.items():
+    await parts.state.follower.catch_up(parts.writers.channel.catch_up)
+    parts.writers.channel.follow_policy()
+    for name, loop in parts.forward.loops.items():
         if name not in UNHURRIED:
             loop.poke()
 
@@ -190,4 +190,4 @@ async def _catch_up(parts: NodeParts) -> None:
 async def _follow_mesh(parts: NodeParts, woken: list[str]) -> None:
     async for member in parts.state.mesh.changes():
         log.info("%s is %s", peer_id_text(member.peer)[-8:], member.state.value)
-        parts.later_parts.wake(*woken)
+        parts.forward.wake(*woken)

@@ -18,7 +18,7 @@ from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.durable import replace_file
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, VeilError
 from veil.node.chain_follower import ChainFollower
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.local_resources import LocalResources
 
 log = logging.getLogger(__name__)
 
@@ -34,17 +34,17 @@ KNOWN_CHAIN = "known-chain"
 """This file has the chain's id and the registry's address of the last start."""
 
 
-async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
+async def start_chain(local: LocalResources, stop: asyncio.Event) -> bool:
     """Starts the chain's client, or has it assume the known chain. Returns False if ``stop`` was set. Raises ConfigInvalid."""
-    path = base.settings.directory / KNOWN_CHAIN
-    chain = base.chain
-    if base.small and base.small.seats:  # its endpoint needs the mesh, which starts later
-        chain.assume(base.small.chain_id)
+    path = local.settings.directory / KNOWN_CHAIN
+    chain = local.chain
+    if local.small and local.small.seats:  # its endpoint needs the mesh, which starts later
+        chain.assume(local.small.chain_id)
         return True
     known_id = _known_chain(path, chain.registry)
     try:
         async with asyncio.timeout(None if known_id is None else CHAIN_WAIT_S):
-            if not await until_available(partial(_check, base), stop):
+            if not await until_available(partial(_check, local), stop):
                 return False
     except (TimeoutError, ConfigInvalid) as error:
         # An endpoint that is still fetching its chain has no registry yet.
@@ -60,20 +60,20 @@ async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
     return True
 
 
-async def check_assumed_chain(base: Foundation, follower: ChainFollower) -> None:
+async def check_assumed_chain(local: LocalResources, follower: ChainFollower) -> None:
     """Returns once the checks of a start have passed. Until then the follower shows why they fail."""
 
     def show_error(error: VeilError) -> None:
         follower.error = error
 
-    if base.chain.endpoints.are_unchecked:
-        await retrying(VeilError, first_s=CHECK_AGAIN_S, most_s=CHECK_AGAIN_S, on_retry=show_error)(_check, base)
+    if local.chain.endpoints.are_unchecked:
+        await retrying(VeilError, first_s=CHECK_AGAIN_S, most_s=CHECK_AGAIN_S, on_retry=show_error)(_check, local)
         follower.error = None
 
 
-async def _check(base: Foundation) -> None:
-    await base.signer.check()
-    await base.chain.start()
+async def _check(local: LocalResources) -> None:
+    await local.signer.check()
+    await local.chain.start()
 
 
 def _known_chain(path: Path, registry: str) -> int | None:

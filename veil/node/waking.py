@@ -15,7 +15,7 @@ from veil.model.store.objects import ObjectStore, WatchEvent
 from veil.model.store.projection import Projection
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import Periodic
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 
 WOKEN_BY_REGISTRY = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
 WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.ACTING, Duty.COPIES)

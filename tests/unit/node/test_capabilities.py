@@ -24,7 +24,7 @@ from veil.node.instances.replicas import desired_instances
 from veil.node.loop import Periodic
 from veil.node.parts import assembly
 from veil.node.parts.capability import Capability
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 
 pytestmark = pytest.mark.looptime
 
@@ -81,8 +81,8 @@ async def node_with(directory: Path, *capabilities: Capability) -> AsyncIterator
 async def running(whole: Whole, prefix: str) -> AsyncIterator[None]:
     """Starts the node's work as the node does. Of its loops, only those run whose names begin with ``prefix``."""
     parts, duties = whole.node, Duties(whole.node)
-    parts.later_parts.loops = duties.loops()
-    with patch.object(parts.work.placement, "start", AsyncMock()), patch.object(parts.work.hosting, "start", AsyncMock()):
+    parts.forward.loops = duties.loops()
+    with patch.object(parts.replicas.placement, "start", AsyncMock()), patch.object(parts.replicas.hosting, "start", AsyncMock()):
         await node._start_work(parts, duties)
     chosen = [work for name, work in node._tasks(parts, duties) if name.startswith(prefix) or name == "mesh changes"]
     tasks = [asyncio.ensure_future(work()) for work in chosen]
@@ -119,7 +119,7 @@ async def test_its_protocol_is_served_and_its_condition_is_on_the_node(tmp_path:
 async def test_it_is_closed_after_the_api_and_before_the_mesh() -> None:
     echo, parts, found = Echo(), AsyncMock(), []
     parts.capabilities = [echo]
-    parts.state.store, parts.state.projection, parts.base.journal = Mock(), Mock(), Mock()
+    parts.state.store, parts.state.projection, parts.local.journal = Mock(), Mock(), Mock()
     parts.listeners.api.close.side_effect = parts.state.mesh.close.side_effect = lambda: found.append(echo.is_closed)
     await assembly.close_parts(parts)
     assert found == [False, True]
@@ -175,7 +175,7 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
 
 async def test_a_change_of_the_sites_wakes_the_services_and_shows_in_the_condition() -> None:
     core, carrier = MagicMock(), Mock(sites=(), proxy_status=Mock(reason="SitePortTaken", message="port 80"))
-    core.work.hosting.services = carrier
+    core.replicas.hosting.services = carrier
     sites = SitesCapability(core)
     loop, health = next(one for one in sites.loops() if one.name == "sites"), health_of(capabilities=[sites])
     assert {*loop.woken_by_kinds} == {"Ingress", "Service", "Secret"}
@@ -183,7 +183,7 @@ async def test_a_change_of_the_sites_wakes_the_services_and_shows_in_the_conditi
     with patch.object(sites._directory, "sync", AsyncMock(side_effect=lambda: setattr(carrier, "sites", ("shop",)))):
         await loop.work()
         await loop.work()
-    core.later_parts.wake.assert_called_once_with(Duty.SERVICES)
+    core.forward.wake.assert_called_once_with(Duty.SERVICES)
     assert await verdict("SitesReady", health) == (False, "SitePortTaken", "port 80")
 
 
@@ -191,6 +191,6 @@ async def test_backups_know_the_instances_that_the_agent_is_to_run(tmp_path: Pat
     with patch.object(backups, "LocalClaims") as made:
         async with whole_node(tmp_path) as whole:
             wanted = desired_instances([binding()], whole.world.projection, caught_up=False)
-            whole.node.work.hosting.agent.set_desired(wanted)
+            whole.node.replicas.hosting.agent.set_desired(wanted)
             assert wanted
             assert made.call_args.kwargs["desired"]() == wanted

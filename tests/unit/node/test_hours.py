@@ -58,5 +58,5 @@ def test_what_is_no_span_is_refused_with_an_example(text: str) -> None:
 
 async def test_outside_its_hours_a_node_is_well_and_says_so() -> None:
     for off_duty in (False, True):
-        found = await verdict("OnDuty", health_of(work=MagicMock(hosting=MagicMock(capacity=Mock(off_duty=off_duty)))))
+        found = await verdict("OnDuty", health_of(replicas=MagicMock(hosting=MagicMock(capacity=Mock(off_duty=off_duty)))))
         assert (found.is_ok, found.reason) == (True, "OutsideHours" if off_duty else "InHours")

@@ -22,8 +22,8 @@ CLASSES = (("runc", ""), ("gvisor", "/usr/bin/runsc"))
 def hosting_in(directory: Path, runtime: Mock, **changed: Any) -> MachineHosting:
     socket = directory / "none.sock"
     settings = NodeSettings(directory=directory, name="n1", rpc_urls=(), contract="", containerd_socket=socket, **changed)
-    base = MagicMock(settings=settings, clock=HandClock(), classes=RUNC_ALONE)
-    return MachineHosting(base, runtime, Mock(viewpoint=Mock(owns=OWN.__eq__)), Mock(), Mock())
+    local = MagicMock(settings=settings, clock=HandClock(), classes=RUNC_ALONE)
+    return MachineHosting(local, runtime, Mock(viewpoint=Mock(owns=OWN.__eq__)), Mock(), Mock())
 
 
 @pytest.mark.parametrize(
@@ -71,7 +71,7 @@ async def test_the_limits_are_set_again_when_the_share_changes_or_a_notice_ends(
     hosting, share = hosting_in(tmp_path, runtime), Figures(cpu_milli=300, memory_bytes=1 << 28, disk_bytes=0, gpu_count=0)
     follow = next(loop.work for loop in hosting.loops() if loop.name == "limits of the share")
     for lent, notices in ((share, ["guest"]), (share, []), (share, []), (None, [])):
-        hosting._base.lending.share, hosting._guest_book.notices = lent, notices
+        hosting._local.lending.share, hosting._guest_book.notices = lent, notices
         await follow()
     calls = [(call.args[1] and call.args[1].memory_bytes, call.kwargs["notice"]) for call in runtime.limit.await_args_list]
     assert calls == [(1 << 28, True), (1 << 28, False), (None, False)]
@@ -80,5 +80,5 @@ async def test_the_limits_are_set_again_when_the_share_changes_or_a_notice_ends(
 def test_guests_are_offered_no_more_than_the_settings_give_the_node(tmp_path: Path) -> None:
     hosting = hosting_in(tmp_path, Mock(ContainerdRuntime), capacity_share=0.1)
     size = hosting.capacity.total()
-    hosting._base.lending.share = size + size
+    hosting._local.lending.share = size + size
     assert (hosting.lent().size.cpu_milli, hosting.lent().size.memory_bytes) == (size.cpu_milli, size.memory_bytes)

@@ -11,7 +11,7 @@ from tests.unit.secrecy.access.whole_node import whole_node
 @pytest.mark.parametrize("percent", [0, 20])
 async def test_only_the_operators_workloads_may_use_the_reserve(tmp_path: Path, percent: int) -> None:
     async with whole_node(tmp_path, secret_reserve_percent=percent) as whole:
-        local = whole.node.work.placement.local
+        local = whole.node.replicas.placement.local
         withheld = local.traits.withheld(HELLO)
         assert (withheld is not None and withheld.memory_bytes > 0) == bool(percent)
         whole.world.transfer(next(row.operator for row in local.view.nodes() if row.peer == local.peer))

@@ -15,52 +15,52 @@ from veil.errors import ChainUnavailable, ConfigInvalid, MeshUnavailable
 from veil.model.wire.needs import ContainerResources
 from veil.node import duties, node
 from veil.node.duties import Duties
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 
 
 @pytest.fixture
-def base(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
+def local(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
     made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler(), small=None)
     made.settings.directory = tmp_path
-    monkeypatch.setattr(node, "make_foundation", lambda settings: made)
+    monkeypatch.setattr(node, "make_local_resources", lambda settings: made)
     yield made
     logging.getLogger().removeHandler(made.faults)
 
 
-def closed(base: Mock) -> list[str]:
-    return [name.removesuffix(".close") for name, _, _ in base.mock_calls if name.endswith(".close")]
+def closed(local: Mock) -> list[str]:
+    return [name.removesuffix(".close") for name, _, _ in local.mock_calls if name.endswith(".close")]
 
 
-async def test_a_node_that_is_stopped_while_it_waits_for_the_chain_closes_what_it_has(base: Mock) -> None:
+async def test_a_node_that_is_stopped_while_it_waits_for_the_chain_closes_what_it_has(local: Mock) -> None:
     stop = asyncio.Event()
 
     async def away() -> None:
         stop.set()
         raise ChainUnavailable("away")
 
-    base.chain.start.side_effect = away
+    local.chain.start.side_effect = away
     await node.run_node(Mock(), stop)
-    assert closed(base) == ["chain", "journal"]
-    base.runtime.start_driver.assert_not_called()
+    assert closed(local) == ["chain", "journal"]
+    local.runtime.start_driver.assert_not_called()
 
 
-async def test_a_part_that_refuses_its_settings_leaves_nothing_open(base: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_part_that_refuses_its_settings_leaves_nothing_open(local: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node, "make_parts", Mock(side_effect=ConfigInvalid("too many labels")))
     with pytest.raises(ConfigInvalid, match="too many labels"):
         await node.run_node(Mock(), asyncio.Event())
-    assert closed(base) == ["runtime", "chain", "journal"]
+    assert closed(local) == ["runtime", "chain", "journal"]
 
 
-async def test_a_mesh_that_does_not_start_ends_all_parts_once(base: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_mesh_that_does_not_start_ends_all_parts_once(local: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
     parts, close_parts = MagicMock(), AsyncMock()
-    parts.base.settings.otlp_endpoint, parts.base.settings.preset = "", "dev"
+    parts.local.settings.otlp_endpoint, parts.local.settings.preset = "", "dev"
     parts.state.mesh.start = AsyncMock(side_effect=MeshUnavailable("the port is taken"))
     monkeypatch.setattr(node, "make_parts", lambda *_: parts)
     monkeypatch.setattr(node, "close_parts", close_parts)
     with pytest.raises(MeshUnavailable, match="the port is taken"):
         await node.run_node(Mock(), asyncio.Event())
     close_parts.assert_awaited_once_with(parts)
-    assert closed(base) == []
+    assert closed(local) == []
 
 
 async def test_every_duty_that_can_be_woken_has_its_loop(tmp_path: Path) -> None:
@@ -72,8 +72,8 @@ async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch
     wanted = Mock(resources=Mock(containers={"web": ContainerResources(memory_bytes=3_145_728)}))
     monkeypatch.setattr(duties, "desired_instances", lambda *_, **__: {Mock(): wanted})
     parts = MagicMock()
-    parts.base.identity.peer_id = bytes(38)
-    parts.work.updated_objects.apply_to = lambda desired, bindings: desired
+    parts.local.identity.peer_id = bytes(38)
+    parts.replicas.updated_objects.apply_to = lambda desired, bindings: desired
     made = Duties(parts)
     assert made.figures.without("a limit of 3145728 bytes") == "a limit of 3145728 bytes"
     await made._sync_agent()
@@ -83,8 +83,11 @@ async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch
 async def test_the_agent_gets_no_replica_whose_work_the_node_has_done(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(duties, "desired_instances", to_desired := Mock(return_value={}))
     parts, new, repeat = MagicMock(), Mock(), Mock()
-    parts.base.identity.peer_id = bytes(38)
-    parts.work.placement.bindings.return_value, parts.work.placement.settle_repeats.return_value = [new, repeat], {repeat.key}
+    parts.local.identity.peer_id = bytes(38)
+    parts.replicas.placement.bindings.return_value, parts.replicas.placement.settle_repeats.return_value = (
+        [new, repeat],
+        {repeat.key},
+    )
     await Duties(parts)._sync_agent()
     assert to_desired.call_args.args[0] == [new]
 

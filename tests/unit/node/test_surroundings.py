@@ -29,7 +29,7 @@ from veil.node.conditions import disk as disk_module
 from veil.node.conditions.disk import FREE_MIN_BYTES, DiskCheck
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.controllers import RESTART_MAX_S, STABLE_S, STOP_GRACE_S, ControllersChild, launcher_path
-from veil.node.parts.foundation import make_foundation
+from veil.node.parts.local_resources import make_local_resources
 from veil.node.startup import until_available
 
 pytestmark = pytest.mark.looptime
@@ -329,7 +329,7 @@ def test_another_peer_id_than_the_keys_is_refused_before_anything_is_made(tmp_pa
     a_node_directory(tmp_path)
     expected = peer_id_text(Identity.generate().peer_id)
     with pytest.raises(ConfigInvalid, match=expected) as caught:
-        make_foundation(settings(tmp_path, peer_id=expected))
+        make_local_resources(settings(tmp_path, peer_id=expected))
     assert caught.value.hint
     assert sorted(path.name for path in tmp_path.iterdir()) == ["operator.key", "peer.key"]
 
@@ -337,13 +337,13 @@ def test_another_peer_id_than_the_keys_is_refused_before_anything_is_made(tmp_pa
 def test_a_bootstrap_address_that_is_none_is_refused_before_anything_is_made(tmp_path: Path) -> None:
     a_node_directory(tmp_path)
     with pytest.raises(ConfigInvalid):
-        make_foundation(settings(tmp_path, bootstrap=("/ip4/10.0.0.1/tcp/1",)))
+        make_local_resources(settings(tmp_path, bootstrap=("/ip4/10.0.0.1/tcp/1",)))
     assert not (tmp_path / "journal.db").exists()
 
 
 async def test_the_right_peer_id_is_taken(tmp_path: Path) -> None:
     identity = a_node_directory(tmp_path)
-    node = make_foundation(settings(tmp_path, peer_id=peer_id_text(identity.peer_id)))
+    node = make_local_resources(settings(tmp_path, peer_id=peer_id_text(identity.peer_id)))
     node.journal.close()
     await node.chain.close()
 

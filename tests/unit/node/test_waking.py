@@ -7,7 +7,7 @@ import pytest
 from tests.doubles.api import a_workload, an_instance
 from tests.unit.node.world import World
 from veil.base.types import Digest, Obj
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.node.waking import WOKEN_BY_REGISTRY, wake_on_changes
 
 WITH_DATA = {"template": {"volumes": [{"name": "data", "claim": {}}]}}

@@ -14,8 +14,8 @@ class AutoscalingCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         state = node.state
-        clock = node.base.clock
-        self._settings = node.base.settings
+        clock = node.local.clock
+        self._settings = node.local.settings
         self._statuses = AutoscalerStatuses(
             mesh=state.mesh,
             access=state.view.access,
@@ -25,7 +25,7 @@ class AutoscalingCapability(Capability):
             clock=clock,
         )
         self._autoscalers = Autoscalers(
-            state.store, state.view, clock, statuses=self._statuses, use=node.protocols.use, apply=node.upkeep.writer.apply
+            state.store, state.view, clock, statuses=self._statuses, use=node.protocols.use, apply=node.writers.writer.apply
         )
 
     def loops(self) -> list[Periodic]:

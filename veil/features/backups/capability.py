@@ -30,9 +30,9 @@ from veil.model.wire.steering import place_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.machine_hosting import MachineHosting
+from veil.node.parts.placement_and_hosting import PlacementAndHosting
 from veil.secrecy.objects.claims.uses import workloads_using
 from veil.secrecy.objects.writer import ChainWriter
 from veil.secrecy.placement.gate.holders import data_holder
@@ -43,10 +43,10 @@ class BackupCapability(Capability):
     """Backs up and restores claims: as a home node of their namespace, and as the node that has their data."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._jobs = _make_jobs(node.base, node.state, node.work)
-        self._supervision = _make_supervision(node.base, node.state, node.upkeep.writer, self._jobs)
-        self._leftovers = _make_leftovers(node.base, node.state, node.upkeep.writer)
-        self._renew = partial(renew_rules, node.state.store, node.base.clock, node.upkeep.writer.apply)
+        self._jobs = _make_jobs(node.local, node.state, node.replicas)
+        self._supervision = _make_supervision(node.local, node.state, node.writers.writer, self._jobs)
+        self._leftovers = _make_leftovers(node.local, node.state, node.writers.writer)
+        self._renew = partial(renew_rules, node.state.store, node.local.clock, node.writers.writer.apply)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -67,32 +67,32 @@ class BackupCapability(Capability):
         await self._jobs.close()
 
 
-def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> BackupJobs:
+def _make_jobs(local: LocalResources, state: ClusterState, replicas: PlacementAndHosting) -> BackupJobs:
     claims = LocalClaims(
-        base.settings.directory / CLAIMS,
+        local.settings.directory / CLAIMS,
         state.projection,
-        work.hosting.agent.sessions,
-        here=place_of(base.identity.peer_id),
-        desired=work.hosting.agent.desired,
-        phase=partial(_phase, work),
-        ending=lambda: [binding.key for binding in work.placement.bindings() if binding.state == "superseded"],
-        guests=work.hosting.volumes.guest_claims if isinstance(work.hosting, MachineHosting) else None,
+        replicas.hosting.agent.sessions,
+        here=place_of(local.identity.peer_id),
+        desired=replicas.hosting.agent.desired,
+        phase=partial(_phase, replicas),
+        ending=lambda: [binding.key for binding in replicas.placement.bindings() if binding.state == "superseded"],
+        guests=replicas.hosting.volumes.guest_claims if isinstance(replicas.hosting, MachineHosting) else None,
     )
-    has_directories = not isinstance(base.runtime, KubernetesNamespace)
-    engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
+    has_directories = not isinstance(local.runtime, KubernetesNamespace)
+    engine = BackupEngine(local.settings.backups, local.settings.directory / "backups")
     owns = state.viewpoint.owns
-    settings = base.settings.backups
-    claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, settings=settings)
-    return BackupJobs(state.view.access, base.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
+    settings = local.settings.backups
+    claim_work = ClaimWork(claims, engine, local.clock, owns=owns, has_directories=has_directories, settings=settings)
+    return BackupJobs(state.view.access, local.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
 
 
-def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
+def _make_supervision(local: LocalResources, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
     store = state.store
     acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     orders = BackupOrders(
         store,
         state.mesh,
-        base.random,
+        local.random,
         access_of=access_of,
         holder_at=partial(_holder_at, state),
         here=jobs.serve,
@@ -101,18 +101,18 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
     context = BackupContext(
         acts=acts,
-        place=place_of(base.identity.peer_id),
+        place=place_of(local.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
     )
-    restores = Restores(store, orders, ledger, base.clock, base.random)
-    return BackupSupervision(store, base.clock, context, orders, ledger, restores)
+    restores = Restores(store, orders, ledger, local.clock, local.random)
+    return BackupSupervision(store, local.clock, context, orders, ledger, restores)
 
 
-def _make_leftovers(base: Foundation, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
+def _make_leftovers(local: LocalResources, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
     acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     held = partial(_held_claims, state)
     return BackupLeftovers(
-        state.store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held, has_read=state.reader.has_read
+        state.store, local.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held, has_read=state.reader.has_read
     )
 
 
@@ -132,6 +132,6 @@ def _is_newest(state: ClusterState, obj: Obj) -> bool:
     return row is not None and row.generation == obj["metadata"]["generation"]
 
 
-def _phase(work: Execution, key: ReplicaKey) -> str:
-    status = work.placement.status_of(key)
+def _phase(replicas: PlacementAndHosting, key: ReplicaKey) -> str:
+    status = replicas.placement.status_of(key)
     return status.phase if status is not None else ""

@@ -16,15 +16,15 @@ class GitOpsCapability(Capability):
     """Shows the statuses of GitSources on all home nodes, and what their next commits would change."""
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
+        local = node.local
         state = node.state
-        settings = node.base.settings
+        settings = node.local.settings
         self._sources = Sources(mesh=state.mesh, access=state.view.access, store=state.store, acting=state.acting)
         self._previews = Previews(
             state.store,
-            base.endpoint.socket,
+            local.endpoint.socket,
             settings.directory / "previews",
-            operator=base.chain.operator,
+            operator=local.chain.operator,
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
         )

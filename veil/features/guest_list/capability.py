@@ -44,8 +44,8 @@ _UNREACHABLE = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its no
 class GuestListCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._clock = node.base.clock
-        self._peer = node.base.identity.peer_id
+        self._clock = node.local.clock
+        self._peer = node.local.identity.peer_id
         self._hosted = HostedGuests(node)
         node.state.store.unwritten_kinds.add(GUEST)  # not on disk: a confidential image's name must not outlive its replica
         self._answers: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}

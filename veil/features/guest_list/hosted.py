@@ -20,8 +20,8 @@ _STARTING = InstanceStatus(phase="Pending", reason=STARTING)
 
 class HostedGuests:
     def __init__(self, node: CoreParts) -> None:
-        self._placement = node.work.placement
-        self._hosting = node.work.hosting
+        self._placement = node.replicas.placement
+        self._hosting = node.replicas.hosting
         self._owns = node.state.viewpoint.owns
         self._life = node.state.view.life
         self._templates = BoundTemplates()

@@ -28,8 +28,8 @@ from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.foundation import Foundation
-from veil.node.parts.later_parts import LaterParts
+from veil.node.parts.forward_references import ForwardReferences
+from veil.node.parts.local_resources import LocalResources
 from veil.node.runtimes import registries_of
 from veil.secrecy.placement.settings import PRESETS
 
@@ -43,11 +43,16 @@ class PodHosting:
     slots = None
 
     def __init__(
-        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, later_parts: LaterParts
+        self,
+        local: LocalResources,
+        namespace: KubernetesNamespace,
+        state: ClusterState,
+        images: ImagePolicy,
+        forward: ForwardReferences,
     ) -> None:
-        settings = base.settings
-        clock = base.clock
-        cluster = base.settings.kubernetes
+        settings = local.settings
+        clock = local.clock
+        cluster = local.settings.kubernetes
         self._settings = settings
         self._state = state
         self._pods = Mirror(namespace, PODS)
@@ -63,10 +68,10 @@ class PodHosting:
         )
         self._keeper = keeper.PlaceholderKeeper(namespace, self.capacity, clock, cluster)
         self._installation = installation.InstallationCheck(namespace, namespace.name)
-        self._trial = PolicyTrial(namespace, base.random, settings=cluster)
-        self.offers = offers_of(settings, Consent(), base.classes)
+        self._trial = PolicyTrial(namespace, local.random, settings=cluster)
+        self.offers = offers_of(settings, Consent(), local.classes)
         self.builds = Builds(None, registries_of(settings))
-        self.services = GatewaySupervisor(settings.directory, clock, on_served=later_parts.services_waker())
+        self.services = GatewaySupervisor(settings.directory, clock, on_served=forward.services_waker())
         self._networks = PodNetworks(namespace, self.services, clock, settings=cluster, allowed=settings.network_allow)
         surroundings = PodSurroundings(
             node=settings.name, settings=cluster, grace_max_s=settings.grace_max_s, registry_hosts=settings.registry_hosts
@@ -75,9 +80,9 @@ class PodHosting:
             namespace,
             clock,
             settings.directory / RECORDS,
-            later_parts.status_changed,
+            forward.status_changed,
             setup=PodSetup(surroundings=surroundings, networks=self._networks, image_policy=images),
-            on_gone=later_parts.instance_gone,
+            on_gone=forward.instance_gone,
         )
         self.meter = self.agent.meter
         self._tasks = TaskSet()

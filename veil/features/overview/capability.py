@@ -12,11 +12,11 @@ class OverviewCapability(Capability):
     """Answers the console's first screen."""
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
+        local = node.local
         state = node.state
         outlook = node.keys.budget.outlook
-        self._overview = ClusterOverview(base.settings, base.chain, state.projection, state.store, outlook, base.clock)
-        self._datasets = ServedDatasets(base.settings, base.clock)
+        self._overview = ClusterOverview(local.settings, local.chain, state.projection, state.store, outlook, local.clock)
+        self._datasets = ServedDatasets(local.settings, local.clock)
 
     def extend_api(self, sources: ApiSources) -> ApiSources:
         return replace(sources, overview=self._overview, datasets=self._datasets)

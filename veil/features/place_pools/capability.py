@@ -36,8 +36,8 @@ class PlacePoolsCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        placement = node.work.placement
-        writer = node.upkeep.writer
+        placement = node.replicas.placement
+        writer = node.writers.writer
         self._random = placement.local.random
         self._host = PoolHost(
             settings=placement.local.settings,

@@ -36,28 +36,28 @@ class TasksCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         state = node.state
-        base = node.base
-        slots = node.work.hosting.slots
+        local = node.local
+        slots = node.replicas.hosting.slots
         self._state = state
         home = TaskHome(
-            table=base.journal.task_objects,
+            table=local.journal.task_objects,
             store=state.store,
             holders=state.reports.holders,
-            clock=base.clock,
-            random=base.random,
+            clock=local.clock,
+            random=local.random,
             ask=partial(self._request, TASKS),
             acts=self._acts,
             has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
             namespace_uid=self._namespace_uid,
             public_name=partial(node.state.projection.names.public_name, "Workload"),
-            images=partial(home_images, base.settings.directory, state.viewpoint),
+            images=partial(home_images, local.settings.directory, state.viewpoint),
             on_run=state.reports.note_task,
-            wake=partial(node.later_parts.wake, _SCHEDULING),
-            lease_s=PRESETS[base.settings.preset].lease_s,
+            wake=partial(node.forward.wake, _SCHEDULING),
+            lease_s=PRESETS[local.settings.preset].lease_s,
         )
         self._tasks = TaskScheduler(home)
-        self._sizing = PoolSizing(self._tasks.queues, base.clock, acts=home.acts, apply=node.upkeep.claims.apply)
-        self._desk = TaskDesk(slots, base.random, partial(self._request, TASK_NEWS)) if slots else None
+        self._sizing = PoolSizing(self._tasks.queues, local.clock, acts=home.acts, apply=node.writers.claims.apply)
+        self._desk = TaskDesk(slots, local.random, partial(self._request, TASK_NEWS)) if slots else None
 
     def loops(self) -> list[Periodic]:
         return [

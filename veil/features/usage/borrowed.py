@@ -38,10 +38,10 @@ ROUNDING = 1.001
 class BorrowedHours:
     def __init__(self, node: CoreParts, orders: NamespaceOrders) -> None:
         self._state = node.state
-        self._peer = node.base.identity.peer_id
-        self._clock = node.base.clock
-        self._record = node.base.journal.usage
-        self._peaks = node.base.journal.usage_peaks
+        self._peer = node.local.identity.peer_id
+        self._clock = node.local.clock
+        self._record = node.local.journal.usage
+        self._peaks = node.local.journal.usage_peaks
         self._orders = orders
         self._asked_s: dict[PeerId, float] = {}
         self._owing: set[PeerId] = set()

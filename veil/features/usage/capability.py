@@ -46,9 +46,9 @@ class UsageCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._peer = node.base.identity.peer_id
-        self._clock = node.base.clock
-        self._journal = node.base.journal
+        self._peer = node.local.identity.peer_id
+        self._clock = node.local.clock
+        self._journal = node.local.journal
         self._lent = LentHours(node)
         self._statements = LenderStatements(node, self._lent)
         self._orders = NamespaceOrders(node)

@@ -34,11 +34,11 @@ class LentHours:
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._placement = node.work.placement
-        self._agent = node.work.hosting.agent
-        self._peer = node.base.identity.peer_id
-        self._clock = node.base.clock
-        self._record = node.base.journal.usage
+        self._placement = node.replicas.placement
+        self._agent = node.replicas.hosting.agent
+        self._peer = node.local.identity.peer_id
+        self._clock = node.local.clock
+        self._record = node.local.journal.usage
         self._started_ms = int(self._clock.now_s() * SECOND_MS)
         self.counted_ms = self._record.counted_ms(self._peer) or self._started_ms
         self._staying: dict[ReplicaKey, _Stay] = {}

@@ -43,10 +43,10 @@ class _Order:
 class NamespaceOrders:
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._peer = node.base.identity.peer_id
-        self._clock = node.base.clock
-        self._peaks = node.base.journal.usage_peaks
-        self._counters = node.base.journal.counters
+        self._peer = node.local.identity.peer_id
+        self._clock = node.local.clock
+        self._peaks = node.local.journal.usage_peaks
+        self._counters = node.local.journal.counters
         self._synced_ms = self._counters.value(SYNCED_COUNTER)
         self._orders: dict[_Template, _Order] = {}
         self.active = self._peaks.namespaces()

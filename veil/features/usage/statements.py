@@ -20,7 +20,7 @@ class LenderStatements:
     def __init__(self, node: CoreParts, lent: LentHours) -> None:
         self._projection = node.state.projection
         self._access = node.state.view.access
-        self._record = node.base.journal.usage
+        self._record = node.local.journal.usage
         self._lent = lent
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:

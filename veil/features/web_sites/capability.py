@@ -10,7 +10,7 @@ from veil.host.services.state import Site
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 
 SITES_S = 5.0
 """How soon an Ingress shows what the proxy reports. The loop has to poll, because such a report wakes nothing."""
@@ -26,15 +26,15 @@ class SitesCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         state = node.state
-        settings = node.base.settings
-        peer = node.base.identity.peer_id
-        clock = node.base.clock
+        settings = node.local.settings
+        peer = node.local.identity.peer_id
+        clock = node.local.clock
         self._state = state
-        self._later_parts = node.later_parts
-        self._carrier = node.work.hosting.services
+        self._forward = node.forward
+        self._carrier = node.replicas.hosting.services
         self._certificates = SiteCertificates(
             store=state.store,
-            apply=node.upkeep.writer.apply,
+            apply=node.writers.writer.apply,
             acts=self._certifies,
             sites=self._sites,
             clock=clock,
@@ -45,7 +45,7 @@ class SitesCapability(Capability):
             peer=peer,
             name=settings.name,
             ports=settings.site_ports,
-            addresses=partial(node.traffic.reachability.published_hosts, peer),
+            addresses=partial(node.routing.reachability.published_hosts, peer),
             certificate=partial(pem_in, settings.site_certificate),
         )
         self._directory = SiteDirectory(
@@ -74,7 +74,7 @@ class SitesCapability(Capability):
             await self._directory.sync()
         finally:
             if self._sites() != before:
-                self._later_parts.wake(Duty.SERVICES)
+                self._forward.wake(Duty.SERVICES)
 
     def _sites(self) -> tuple[Site, ...]:
         return self._carrier.sites if self._carrier is not None else ()

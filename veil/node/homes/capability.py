@@ -14,7 +14,7 @@ from veil.node.homes.keys import HomeKeys
 from veil.node.homes.standby import ask_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.node.peers.services import PERIOD_S
 
 SYNC_S = 10.0
@@ -47,18 +47,18 @@ class HomesCapability(Capability):
     """Keeps a namespace's service names available: as its home node, as a committee member, and as a holder of its replicas."""
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
+        local = node.local
         state = node.state
-        placement = node.work.placement
-        directory = node.base.settings.directory
+        placement = node.replicas.placement
+        directory = node.local.settings.directory
         self._node = node
-        self._listening = StartListening(base.clock, placement.local.settings.renew_s)
-        self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
-        self._keys = HomeKeys(directory, base.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
-        self._keeper = NamesKeeper(directory, state.mesh, state.projection, base.clock, placement.admit)
+        self._listening = StartListening(local.clock, placement.local.settings.renew_s)
+        self._further = FurtherHomes(local.chain, state.mesh, state.store, state.view.access, state.acting.acts)
+        self._keys = HomeKeys(directory, local.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
+        self._keeper = NamesKeeper(directory, state.mesh, state.projection, local.clock, placement.admit)
         link = CommitteeLink(state.mesh, partial(standby_committee, placement.local), self._keeper.handlers)
-        self._deposits = NameDeposits(link, base.clock, self._names)
-        node.traffic.service_directory.ask_committee = partial(ask_committee, link, placement.records_of)
+        self._deposits = NameDeposits(link, local.clock, self._names)
+        node.routing.service_directory.ask_committee = partial(ask_committee, link, placement.records_of)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -74,18 +74,18 @@ class HomesCapability(Capability):
         return self._keeper.handlers
 
     async def _listen(self) -> None:
-        can_admit = self._node.state.follower.caught_up and self._node.work.placement.local.epoch is not None
-        self._node.traffic.service_directory.is_listening = self._listening.must_wait(can_admit=can_admit)
+        can_admit = self._node.state.follower.caught_up and self._node.replicas.placement.local.epoch is not None
+        self._node.routing.service_directory.is_listening = self._listening.must_wait(can_admit=can_admit)
 
     async def _complete_keys(self) -> None:
         before = self._node.state.contents.lendings
         await self._keys.sync()
         if self._node.state.contents.lendings != before:
-            self._node.later_parts.wake(Duty.OBJECTS)
+            self._node.forward.wake(Duty.OBJECTS)
 
     def _names(self) -> dict[NamespaceId, bytes]:
         state = self._node.state
-        directory = self._node.traffic.service_directory
+        directory = self._node.routing.service_directory
         if directory.is_listening:
             return {}
         namespaces = map(namespace_id, filter(state.acting.acts, state.store.namespaces("Workload")))

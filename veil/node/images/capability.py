@@ -21,16 +21,16 @@ class ImagesCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._base = node.base
-        if isinstance(node.base.runtime, ContainerdRuntime):
-            node.base.runtime.home_source = self._source
+        self._local = node.local
+        if isinstance(node.local.runtime, ContainerdRuntime):
+            node.local.runtime.home_source = self._source
 
     def protocols(self) -> Mapping[str, Handler]:
         return {IMAGE_PIECE: self._serve}
 
     def _source(self, reference: ImageReference) -> HomeSource:
         homes = self._state.view.access.homes(namespace_id(reference.namespace))
-        return HomeSource(self._state.mesh, homes, reference, self._base.clock)
+        return HomeSource(self._state.mesh, homes, reference, self._local.clock)
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ImagePieceQuestion)
@@ -39,7 +39,7 @@ class ImagesCapability(Capability):
         if not self._state.follower.caught_up or not self._holds(sender, namespace):
             return encode(ImagePiece("refused"))
         if self._state.viewpoint.gives_images(namespace):
-            images = NamespaceImages(self._base.settings.directory, question.namespace)
+            images = NamespaceImages(self._local.settings.directory, question.namespace)
             data = await asyncio.to_thread(images.read, question.digest, question.offset, question.count)
         return encode(ImagePiece("absent") if data is None else ImagePiece("given", data))
 

@@ -15,13 +15,13 @@ class InvitationsCapability(Capability):
     """Opens a port for joiners while this node keeps an invitation."""
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
-        settings = node.base.settings
+        local = node.local
+        settings = node.local.settings
         self._reception = Reception(
             settings.directory,
-            base.identity,
-            partial(council_of, base.chain),
-            base.clock,
+            local.identity,
+            partial(council_of, local.chain),
+            local.clock,
             partial(sources_in, node.state.projection),
         )
 

@@ -16,19 +16,19 @@ class LendingCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         state = node.state
-        work = node.work
-        slots = node.work.hosting.slots
+        replicas = node.replicas
+        slots = node.replicas.hosting.slots
         parts = LendingNode(
             guests=state.guests,
-            placement=work.placement,
-            draining=work.draining,
-            meter=work.hosting.meter,
-            used_disk_bytes=work.hosting.agent.crowding_bytes if isinstance(work.hosting, MachineHosting) else dict,
+            placement=replicas.placement,
+            draining=replicas.draining,
+            meter=replicas.hosting.meter,
+            used_disk_bytes=replicas.hosting.agent.crowding_bytes if isinstance(replicas.hosting, MachineHosting) else dict,
             busy_slots=lambda: slots.busy if slots is not None else (),
         )
         self._reclaiming = Reclaiming(parts)
         self._desk = LendingDesk(
-            node.base.settings, state.viewpoint, state.guests, self._reclaiming, lambda: state.follower.caught_up
+            node.local.settings, state.viewpoint, state.guests, self._reclaiming, lambda: state.follower.caught_up
         )
 
     def loops(self) -> Sequence[Periodic]:

@@ -20,8 +20,8 @@ class LightClientsCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._client = node.state.light_client
         self._follower = node.state.follower
-        self._has_chain = ChainFiles(node.base.settings.directory).genesis.exists()
-        self._answers = SeatAnswers(node.state.projection, node.base.chain.endpoints.current, self._stands)
+        self._has_chain = ChainFiles(node.local.settings.directory).genesis.exists()
+        self._answers = SeatAnswers(node.state.projection, node.local.chain.endpoints.current, self._stands)
 
     def _stands(self) -> bool | None:
         if self._follower.standstill:

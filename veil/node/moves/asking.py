@@ -32,8 +32,8 @@ class TurnRequests:
 
     def __init__(self, node: CoreParts, own: Handler) -> None:
         self._state = node.state
-        self._draining = node.work.draining
-        self._local = node.work.placement.local
+        self._draining = node.replicas.draining
+        self._local = node.replicas.placement.local
         self._own = own
         self._judged_s: dict[ReplicaKey, float] = {}
         """When each replica had its last verdict, or began to wait."""

@@ -45,11 +45,11 @@ class TurnJudge:
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._placement = node.work.placement
-        self._clock = node.base.clock
+        self._placement = node.replicas.placement
+        self._clock = node.local.clock
         self._store = node.state.store
         self._holders = node.state.reports.holders
-        self._peer = node.base.identity.peer_id
+        self._peer = node.local.identity.peer_id
         self._granted_s: dict[Leaf, float] = {}
         """When each turn was last given. It counts for a lease, and the holder's status says the rest."""
 

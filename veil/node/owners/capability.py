@@ -17,9 +17,9 @@ class OwnersCapability(Capability):
         self._collector = GarbageCollector(
             state.store,
             state.projection,
-            node.upkeep.claims,
+            node.writers.claims,
             acts=state.acting.acts,
-            complete_view=node.upkeep.channel.complete_view,
+            complete_view=node.writers.channel.complete_view,
         )
 
     def loops(self) -> list[Periodic]:

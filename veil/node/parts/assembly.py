@@ -21,16 +21,16 @@ from veil.node.light_clients.capability import LightClientsCapability
 from veil.node.moves.capability import MovesCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
+from veil.node.parts.chain_writers import make_chain_writers
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
-from veil.node.parts.execution import make_execution
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.key_epochs import make_key_epochs
-from veil.node.parts.later_parts import LaterParts
 from veil.node.parts.listeners import Listeners, make_listeners
+from veil.node.parts.local_resources import LocalResources
+from veil.node.parts.placement_and_hosting import make_placement_and_hosting
 from veil.node.parts.protocols import make_protocols
-from veil.node.parts.traffic import make_traffic
-from veil.node.parts.upkeep import make_upkeep
+from veil.node.parts.service_routing import make_service_routing
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.signin.capability import SignInCapability
@@ -69,26 +69,26 @@ class NodeParts(CoreParts):
     listeners: Listeners
 
 
-def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
+def make_parts(local: LocalResources, words: Callable[[], Obj] = dict) -> NodeParts:
     """Makes the parts and starts none. The chain's client must have been started. Raises ConfigInvalid."""
-    later_parts = LaterParts()
-    state = make_cluster_state(base, later_parts)
-    keys = make_key_epochs(base, state, later_parts)
-    later_parts.epochs = keys.epochs
-    work = make_execution(base, state, keys, later_parts)
-    later_parts.placement = work.placement
-    protocols = make_protocols(base, state, work, later_parts)
-    later_parts.viewing = protocols.viewing
-    upkeep = make_upkeep(base, state, keys, work, later_parts)
-    traffic = make_traffic(base, state, work)
-    core = CoreParts(later_parts, base, state, keys, work, protocols, upkeep, traffic)
+    forward = ForwardReferences()
+    state = make_cluster_state(local, forward)
+    keys = make_key_epochs(local, state, forward)
+    forward.epochs = keys.epochs
+    replicas = make_placement_and_hosting(local, state, keys, forward)
+    forward.placement = replicas.placement
+    protocols = make_protocols(local, state, replicas, forward)
+    forward.viewing = protocols.viewing
+    writers = make_chain_writers(local, state, keys, replicas, forward)
+    routing = make_service_routing(local, state, replicas)
+    core = CoreParts(forward, local, state, keys, replicas, protocols, writers, routing)
     capabilities = _make_capabilities(core)
-    health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
-    later_parts.absence = health.absence
+    health = make_health(local, state, keys, replicas, writers, routing, capabilities)
+    forward.absence = health.absence
     listeners = make_listeners(core, capabilities, health, words)
-    later_parts.channel = upkeep.channel
-    later_parts.api = listeners.api
-    return NodeParts(later_parts, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
+    forward.channel = writers.channel
+    forward.api = listeners.api
+    return NodeParts(forward, local, state, keys, replicas, protocols, writers, routing, capabilities, health, listeners)
 
 
 def _make_capabilities(core: CoreParts) -> list[Capability]:
@@ -110,14 +110,14 @@ async def close_parts(parts: NodeParts) -> None:
     await parts.protocols.execs.close()
     for capability in parts.capabilities:
         await capability.close()
-    await parts.work.placement.close()
-    await parts.work.hosting.close()
-    await parts.work.allowed_images.signed.verifier.close()
+    await parts.replicas.placement.close()
+    await parts.replicas.hosting.close()
+    await parts.replicas.allowed_images.signed.verifier.close()
     await parts.keys.epochs.close()
-    await parts.upkeep.channel.close()
+    await parts.writers.channel.close()
     await parts.state.mesh.close()
-    await parts.base.runtime.close()
-    await parts.base.chain.close()
+    await parts.local.runtime.close()
+    await parts.local.chain.close()
     parts.state.store.close()
     parts.state.projection.close()
-    parts.base.journal.close()
+    parts.local.journal.close()

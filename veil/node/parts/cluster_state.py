@@ -16,8 +16,8 @@ from veil.node.events.chain import ChainEvents
 from veil.node.guests import Guests
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import is_dev_chain
-from veil.node.parts.foundation import Foundation
-from veil.node.parts.later_parts import Duty, LaterParts
+from veil.node.parts.forward_references import Duty, ForwardReferences
+from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
 from veil.secrecy.access.log import AccessLog
@@ -53,48 +53,50 @@ class ClusterState:
     reader: ChainReader
 
 
-def make_cluster_state(base: Foundation, later_parts: LaterParts) -> ClusterState:
+def make_cluster_state(local: LocalResources, forward: ForwardReferences) -> ClusterState:
     """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
-    settings = base.settings
-    directory = base.settings.directory
-    chain = base.chain
-    announced = [parse_place(address).host for address in base.announce]
+    settings = local.settings
+    directory = local.settings.directory
+    chain = local.chain
+    announced = [parse_place(address).host for address in local.announce]
     is_local = is_dev_chain(chain.cluster, chain.registry) or any(map(is_dev_machine, announced))
-    access_log = AccessLog(directory / "access.log", base.clock)
+    access_log = AccessLog(directory / "access.log", local.clock)
     projection = Projection(directory / "store.db", chain.cluster)
     store = ObjectStore(
-        directory / "store.db", reserve_rv=partial(base.journal.counters.reserve, "resource-version"), key=base.identity.disk_key
+        directory / "store.db",
+        reserve_rv=partial(local.journal.counters.reserve, "resource-version"),
+        key=local.identity.disk_key,
     )
     mesh = LibP2PMesh(
-        base.identity,
+        local.identity,
         chain.cluster,
         blobs=directory / "blobs",
         addressing=Addressing(
-            listen=base.listen,
+            listen=local.listen,
             ports=directory / "mesh-ports",
             mdns=settings.mdns == "yes",
-            announce=base.announce,
+            announce=local.announce,
             local=is_local,
         ),
         preset=MESH_PRESETS[settings.preset],
         capture=settings.capture,
         limits=settings.mesh,
     )
-    view = NodeView(projection, later_parts.key_epoch)
-    viewpoint = Viewpoint(base.identity.peer_id, projection, view, later_parts)
+    view = NodeView(projection, forward.key_epoch)
+    viewpoint = Viewpoint(local.identity.peer_id, projection, view, forward)
     reports = InstanceReports(
         store,
         projection,
-        base.clock,
+        local.clock,
         shows=viewpoint.shows,
         may_view=viewpoint.may_view,
         is_home=viewpoint.is_home,
         settings=PRESETS[settings.preset],
     )
-    reports.on_incomplete = partial(later_parts.wake, Duty.CONTAINERS)
-    events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
+    reports.on_incomplete = partial(forward.wake, Duty.CONTAINERS)
+    events = ChainEvents(reports.events, local.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
     chain.on_sent = events.note_transaction
-    contents = Contents(mesh, base.identity, projection)
+    contents = Contents(mesh, local.identity, projection)
     return ClusterState(
         is_local=is_local,
         access_log=access_log,
@@ -104,20 +106,20 @@ def make_cluster_state(base: Foundation, later_parts: LaterParts) -> ClusterStat
         view=view,
         viewpoint=viewpoint,
         guests=Guests(
-            lending=base.lending,
+            lending=local.lending,
             book=GuestBook(directory),
             projection=projection,
             access=view.access,
             owns=viewpoint.owns,
-            clock=base.clock,
+            clock=local.clock,
         ),
-        acting=ActingHome(mesh, projection, base.clock, later_parts.reset_watches),
+        acting=ActingHome(mesh, projection, local.clock, forward.reset_watches),
         reports=reports,
-        follower=ChainFollower(chain, projection, base.clock, events.note_block),
-        light_client=LightClient(directory, base.small, settings.rpc_urls[0], mesh, projection)
-        if base.small and base.small.seats
+        follower=ChainFollower(chain, projection, local.clock, events.note_block),
+        light_client=LightClient(directory, local.small, settings.rpc_urls[0], mesh, projection)
+        if local.small and local.small.seats
         else None,
         contents=contents,
-        name_keys=NameKeys(directory, base.identity, mesh, projection, partial(later_parts.wake, Duty.OBJECTS)),
+        name_keys=NameKeys(directory, local.identity, mesh, projection, partial(forward.wake, Duty.OBJECTS)),
         reader=ChainReader(store, projection, contents, mesh),
     )

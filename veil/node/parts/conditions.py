@@ -19,12 +19,12 @@ from veil.node.conditions.standstill import blocks_come, standstill_facts
 from veil.node.epochs.facts import epoch_facts
 from veil.node.events.nodes import NodeEvents
 from veil.node.parts.capability import Capability, refuse_repeats
+from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.traffic import Traffic
-from veil.node.parts.upkeep import Upkeep
+from veil.node.parts.local_resources import LocalResources
+from veil.node.parts.placement_and_hosting import PlacementAndHosting
+from veil.node.parts.service_routing import ServiceRouting
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,21 +42,21 @@ class Health:
 
 
 def make_health(
-    base: Foundation,
+    local: LocalResources,
     state: ClusterState,
     keys: KeyEpochs,
-    work: Execution,
-    upkeep: Upkeep,
-    traffic: Traffic,
+    replicas: PlacementAndHosting,
+    writers: ChainWriters,
+    routing: ServiceRouting,
     capabilities: Sequence[Capability],
 ) -> Health:
     """Makes the parts. The checks read the other parts, and change none. Raises ValueError if two conditions have one type."""
-    chain = base.chain
-    peer = base.identity.peer_id
+    chain = local.chain
+    peer = local.identity.peer_id
     epochs = keys.epochs
-    hosting = work.hosting
-    funds = Funds(chain.endpoints, chain.operator, base.clock)
-    disk = DiskCheck(base.journal, base.settings.directory)
+    hosting = replicas.hosting
+    funds = Funds(chain.endpoints, chain.operator, local.clock)
+    disk = DiskCheck(local.journal, local.settings.directory)
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.check_registration(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.error or state.follower.problem),
@@ -68,7 +68,7 @@ def make_health(
         ),
         Condition("ChainEndpointsAgree", "Agree", "EndpointLeft", lambda: "; ".join(chain.endpoints.complaints)),
         Condition(
-            "BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.check_finality(_finality(base, state), chain.missing_levels)
+            "BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.check_finality(_finality(local, state), chain.missing_levels)
         ),
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
         Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.check_mesh(state.mesh, peer)),
@@ -77,7 +77,7 @@ def make_health(
             "KeysReady",
             "EpochComplete",
             "EpochIncomplete",
-            lambda: epochs.refusal or epochs.error or epochs.problem or work.placement.pads_problem,
+            lambda: epochs.refusal or epochs.error or epochs.problem or replicas.placement.pads_problem,
         ),
         Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.check_key_holders(state.projection, epochs.parts)),
         Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),
@@ -86,27 +86,27 @@ def make_health(
         Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
-        Condition("ViewComplete", "NoLongWait", "RemovalsWait", lambda: upkeep.channel.removals_problem),
-        Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(base.runtime)),
+        Condition("ViewComplete", "NoLongWait", "RemovalsWait", lambda: writers.channel.removals_problem),
+        Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(local.runtime)),
         *hosting.conditions(),
-        Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: work.allowed_images.signed.problem),
+        Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: replicas.allowed_images.signed.problem),
         Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.check_hours(off_duty=hosting.capacity.off_duty)),
         Condition(
-            "ServicesReady", "Listening", "NotListening", lambda: checks.check_services(hosting.services, traffic.reachability)
+            "ServicesReady", "Listening", "NotListening", lambda: checks.check_services(hosting.services, routing.reachability)
         ),
         *(condition for capability in capabilities for condition in capability.conditions()),
-        Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.check_controllers(upkeep.controllers)),
-        Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
+        Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.check_controllers(writers.controllers)),
+        Condition("Working", "NoErrors", "UnexpectedError", lambda: local.faults.problem),
     ]
     refuse_repeats("condition", (condition.kind for condition in table))
     conditions = NodeHealth(
         state.store,
         state.viewpoint.name,
         table,
-        lambda: rfc3339(base.clock.now_s()),
+        lambda: rfc3339(local.clock.now_s()),
         lambda: (
             epoch_facts(epochs.parts, state.projection, state.view.policy())
-            | work.exposure.facts()
+            | replicas.exposure.facts()
             | standstill_facts(state.follower.standstill)
         ),
     )
@@ -115,10 +115,10 @@ def make_health(
         funds=funds,
         disk=disk,
         absence=NodeAbsence(
-            base.clock,
-            has_standby=lambda: upkeep.channel.is_standby,
+            local.clock,
+            has_standby=lambda: writers.channel.is_standby,
             trouble=lambda: disk.problem or state.follower.problem or state.follower.last_read_failure(),
-            returned=upkeep.channel.note_return,
+            returned=writers.channel.note_return,
         ),
         conditions=conditions,
         events=NodeEvents(state.store, state.reports.events),
@@ -126,6 +126,6 @@ def make_health(
     )
 
 
-def _finality(base: Foundation, state: ClusterState) -> str:
+def _finality(local: LocalResources, state: ClusterState) -> str:
     """Returns the finality that placements wait for."""
-    return state.view.policy().finality or base.settings.finality
+    return state.view.policy().finality or local.settings.finality

@@ -13,8 +13,8 @@ from veil.node.epochs.retired import RetiredEpochs
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.epochs.spent_keys import SpentSealingKeys
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.foundation import Foundation
-from veil.node.parts.later_parts import Duty, LaterParts
+from veil.node.parts.forward_references import Duty, ForwardReferences
+from veil.node.parts.local_resources import LocalResources
 from veil.secrecy.ceremony.sealing_keys import SealingKeys
 
 
@@ -30,15 +30,15 @@ class KeyEpochs:
     budget: DecryptionBudget
 
 
-def make_key_epochs(base: Foundation, state: ClusterState, later_parts: LaterParts) -> KeyEpochs:
+def make_key_epochs(local: LocalResources, state: ClusterState, forward: ForwardReferences) -> KeyEpochs:
     """Makes the parts; no epoch is loaded until its loop runs."""
-    settings = base.settings
-    journal = base.journal
+    settings = local.settings
+    journal = local.journal
     projection = state.projection
-    claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)
+    claims = ShareClaims(local.identity, projection, journal.id, lambda: state.follower.caught_up)
     blobs = BlobStore(settings.directory / "blobs")
     loader = EpochLoader(
-        identity=base.identity,
+        identity=local.identity,
         cluster=projection.cluster,
         mesh=state.mesh,
         keys_directory=settings.directory,
@@ -47,31 +47,31 @@ def make_key_epochs(base: Foundation, state: ClusterState, later_parts: LaterPar
         public_key_file=settings.public_key_file,
         evaluator_threads=settings.evaluator_threads,
         evaluator_engine="concrete" if settings.evaluator_engine == "concrete" else "kernel",
-        on_claim=partial(later_parts.wake, Duty.MEMBERSHIP),
+        on_claim=partial(forward.wake, Duty.MEMBERSHIP),
     )
     gate = EpochGate(
-        identity=base.identity,
+        identity=local.identity,
         projection=projection,
         mesh=state.mesh,
         files=ConsentFiles(settings.directory),
         caught_up=lambda: state.follower.caught_up,
         accepts_any=settings.key_epochs == "any",
-        on_accepted=partial(later_parts.wake, Duty.KEY_EPOCH),
+        on_accepted=partial(forward.wake, Duty.KEY_EPOCH),
     )
-    epochs = EpochKeeper(projection=projection, gate=gate, loader=loader, on_parts=later_parts.epoch_changed)
+    epochs = EpochKeeper(projection=projection, gate=gate, loader=loader, on_parts=forward.epoch_changed)
     return KeyEpochs(
         claims=claims,
         gate=gate,
         epochs=epochs,
-        retired=RetiredEpochs(blobs, journal.shares, projection, base.clock),
+        retired=RetiredEpochs(blobs, journal.shares, projection, local.clock),
         spent_keys=SpentSealingKeys(
             SealingKeys(settings.directory),
-            peer=base.identity.peer_id,
+            peer=local.identity.peer_id,
             shares=journal.shares,
             claims=claims,
             blobs=blobs,
             projection=projection,
-            clock=base.clock,
+            clock=local.clock,
         ),
-        budget=DecryptionBudget(journal.rounds, lambda: epochs.parts, state.view.policy, base.clock),
+        budget=DecryptionBudget(journal.rounds, lambda: epochs.parts, state.view.policy, local.clock),
     )

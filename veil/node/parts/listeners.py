@@ -12,10 +12,10 @@ from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
 from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.upkeep import Upkeep
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
 
@@ -32,28 +32,28 @@ class Listeners:
 
 def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: Health, words: Callable[[], Obj]) -> Listeners:
     """Makes the servers, which do not listen yet. ``words`` returns what reasons mean, for the console."""
-    base = core.base
+    local = core.local
     state = core.state
     protocols = core.protocols
-    upkeep = core.upkeep
-    settings = base.settings
-    directory = base.settings.directory
-    chain = base.chain
-    pids = partial(_pids, state, core.keys, upkeep)
+    writers = core.writers
+    settings = local.settings
+    directory = local.settings.directory
+    chain = local.chain
+    pids = partial(_pids, state, core.keys, writers)
     sources = ApiSources(
         store=state.store,
-        writer=upkeep.claims,
+        writer=writers.claims,
         logs=protocols.logs,
         auditor=protocols.auditing,
-        drainer=core.work.draining,
+        drainer=core.replicas.draining,
         execs=protocols.execs,
-        uplinks=core.traffic.uplinks,
+        uplinks=core.routing.uplinks,
         use=protocols.use,
         rounds=protocols.rounds,
         drafts=PolicyDrafts(chain, state.projection, state.mesh),
-        schedule=TimelockQueue(chain, state.projection, base.clock),
-        trial_terms=ClusterTerms(state.view, base.identity.peer_id),
-        may_view=lambda namespace: state.view.access.shows_replicas(base.identity.peer_id, namespace_id(namespace)),
+        schedule=TimelockQueue(chain, state.projection, local.clock),
+        trial_terms=ClusterTerms(state.view, local.identity.peer_id),
+        may_view=lambda namespace: state.view.access.shows_replicas(local.identity.peer_id, namespace_id(namespace)),
         lacks=health.readiness.lacks,
         is_outdated=lambda: bool(state.follower.problem),
         pids=pids,
@@ -63,18 +63,18 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
     api = ApiServer(sources, state.access_log)
     console = ConsoleListener(
         settings,
-        base.endpoint,
+        local.endpoint,
         GuestAccounts(api, state.store, state.projection, state.view.access, directory / "guests", chain.operator),
         chain_id=lambda: chain.chain_id,
         words=words,
         sign_ins=sources.sign_ins,
         access_log=state.access_log,
-        clock=base.clock,
-        random=base.random,
+        clock=local.clock,
+        random=local.random,
     )
     return Listeners(api=api, console=console, pids=pids)
 
 
-def _pids(state: ClusterState, keys: KeyEpochs, upkeep: Upkeep) -> dict[str, int]:
-    named = {"meshd": state.mesh.pid or 0, "evald": keys.epochs.evaluator_pid, "controllers": upkeep.controllers.pid}
+def _pids(state: ClusterState, keys: KeyEpochs, writers: ChainWriters) -> dict[str, int]:
+    named = {"meshd": state.mesh.pid or 0, "evald": keys.epochs.evaluator_pid, "controllers": writers.controllers.pid}
     return {name: pid for name, pid in named.items() if pid}

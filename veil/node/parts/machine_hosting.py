@@ -47,8 +47,8 @@ from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.foundation import Foundation
-from veil.node.parts.later_parts import LaterParts
+from veil.node.parts.forward_references import ForwardReferences
+from veil.node.parts.local_resources import LocalResources
 from veil.node.runtimes import (
     capacity_limits,
     daemon_socket,
@@ -65,25 +65,27 @@ log = logging.getLogger(__name__)
 SHARE_PERIOD_S = 1.0
 
 
-def _slot_node(base: Foundation, state: ClusterState, later_parts: LaterParts, is_off_duty: Callable[[], bool]) -> SlotNode:
+def _slot_node(
+    local: LocalResources, state: ClusterState, forward: ForwardReferences, is_off_duty: Callable[[], bool]
+) -> SlotNode:
     access = state.view.access
 
     def leaf(key: ReplicaKey) -> bytes:
-        binding = base.journal.bindings.get(*key)
+        binding = local.journal.bindings.get(*key)
         return leaf_hash(decode(binding.leaf, Leaf)) if binding is not None else b""
 
     return SlotNode(
-        table=base.journal.hosted_tasks,
-        clock=base.clock,
-        classes=base.classes,
+        table=local.journal.hosted_tasks,
+        clock=local.clock,
+        classes=local.classes,
         leaf=leaf,
         life=state.view.life,
         is_home=lambda peer, key: (
             bool(access.readable_contents(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id)
         ),
         is_closed=lambda slot: is_off_duty() or state.viewpoint.status() == "Cordoned" or slot.text in state.guests.book.notices,
-        on_status=later_parts.status_changed,
-        on_gone=later_parts.instance_gone,
+        on_status=forward.status_changed,
+        on_gone=forward.instance_gone,
     )
 
 
@@ -91,22 +93,22 @@ class MachineHosting:
     """Implements :class:`veil.node.parts.hosting.Hosting` with a container runtime, as the operator's settings allow."""
 
     def __init__(
-        self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, later_parts: LaterParts
+        self, local: LocalResources, runtime: Runtime, state: ClusterState, images: AllowedImages, forward: ForwardReferences
     ) -> None:
-        settings = base.settings
-        directory = base.settings.directory
-        self._base = base
+        settings = local.settings
+        directory = local.settings.directory
+        self._local = local
         self._runtime = runtime
-        self._pressures = pressure.Pressures(runtime, base.clock)
+        self._pressures = pressure.Pressures(runtime, local.clock)
         self._gpus = gpus.Gpus(
-            runtime, partial(find_gpus, settings.cdi_dirs), promised=self._promised_gpus, share=lambda: base.lending.share
+            runtime, partial(find_gpus, settings.cdi_dirs), promised=self._promised_gpus, share=lambda: local.lending.share
         )
         self._own_use = own_use.OwnUse(daemon_socket(settings))
         self._limits = LimitReadings()
         self._owns = state.viewpoint.owns
         self._guest_book = state.guests.book
         self._limited_for: tuple[Figures | None, bool] | None = None
-        self._claims = DataDirectories(directory / CLAIMS, base.clock)
+        self._claims = DataDirectories(directory / CLAIMS, local.clock)
         consent = Consent(
             network=settings.host_network == "yes",
             pid=settings.host_pid == "yes",
@@ -115,18 +117,18 @@ class MachineHosting:
         )
         nfs = NfsMounts(settings.nfs_mounts)
         self._grants = Grants(consent, paths=settings.host_paths, nfs=nfs, owns=state.viewpoint.owns)
-        self._offers = offers_of(settings, consent, base.classes)
-        self.meter = Measuring(runtime, base.clock, settings.name)
+        self._offers = offers_of(settings, consent, local.classes)
+        self.meter = Measuring(runtime, local.clock, settings.name)
         self.builds = Builds(runtime, registries_of(settings))
-        self.services = make_services(settings, later_parts.services_waker())
-        networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(base.identity.peer_id))
+        self.services = make_services(settings, forward.services_waker())
+        networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(local.identity.peer_id))
         facts = facts_of(state.view, state.viewpoint.owns, lambda task: self.slots.name_of(task))
-        self._datasets = NodeDatasets(settings, base.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
+        self._datasets = NodeDatasets(settings, local.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
         self.volumes = Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs, guests=self._guest_disk())
         self.agent = Agent(
             runtime,
-            base.journal,
-            base.clock,
+            local.journal,
+            local.clock,
             directory / "logs",
             lambda key, status: self.slots.status_changed(key, status),
             setup=AgentSetup(
@@ -136,34 +138,34 @@ class MachineHosting:
                 image_policy=images,
                 gpus=self._gpus,
                 consent=consent,
-                classes=base.classes,
-                share=lambda: base.lending.share,
+                classes=local.classes,
+                share=lambda: local.lending.share,
                 datasets=self._datasets.guard,
             ),
             on_gone=lambda key: self.slots.on_gone(key),
         )
-        self.slots: Slots = Slots(_slot_node(base, state, later_parts, lambda: self.capacity.off_duty), self.agent)
-        machine = MachineSize(directory, base.clock)
+        self.slots: Slots = Slots(_slot_node(local, state, forward, lambda: self.capacity.off_duty), self.agent)
+        machine = MachineSize(directory, local.clock)
         self.capacity: MeasuredCapacity = MeasuredCapacity(
-            base.clock,
+            local.clock,
             directory,
             limits=CapacityLimits(
                 share=settings.capacity_share, most=capacity_limits(settings), instances_max=settings.instances
             ),
-            measure=lambda _: replace(machine.size(), gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
+            measure=lambda _: replace(machine.size(), gpu_count=self._gpus.usable_count if local.classes.give_gpus else 0),
             closed=lambda: bool(self._pressures.active),
             disk_taken=self._disk_taken_bytes,
         )
 
     def _disk_taken_bytes(self) -> int:
         """Returns the used bytes of the host's disk, apart from requests and the share, which placement subtracts itself."""
-        share = self._base.lending.share
+        share = self._local.lending.share
         lent_bytes = min(share.disk_bytes, self.agent.guest_disk_use.file_bytes) if share else 0
-        return disk_in_use_bytes(self._base.settings.directory) - self.agent.disk_within_requests_bytes - lent_bytes
+        return disk_in_use_bytes(self._local.settings.directory) - self.agent.disk_within_requests_bytes - lent_bytes
 
     def _guest_disk(self) -> guest_disk.GuestDisk:
-        settings = self._base.settings
-        lending = self._base.lending
+        settings = self._local.settings
+        lending = self._local.lending
         obstacle = obstacle_in(self._runtime, settings.containerd_snapshotter)
         guests = guest_disk.GuestDisk(
             settings.directory, lambda: lending.share, obstacle=obstacle, owns=self._owns, notice_s=lambda: lending.terms.notice_s
@@ -174,8 +176,8 @@ class MachineHosting:
 
     @property
     def offers(self) -> NodeOffers:
-        offers = structs.replace(self._offers, datasets=self._datasets.offers(self._base.chain.cluster))
-        return offers if self._base.lending.share is None else structs.replace(offers, share=True, ask_freely=True)
+        offers = structs.replace(self._offers, datasets=self._datasets.offers(self._local.chain.cluster))
+        return offers if self._local.lending.share is None else structs.replace(offers, share=True, ask_freely=True)
 
     @cached_property
     def _size(self) -> Figures:
@@ -183,7 +185,7 @@ class MachineHosting:
         return self.capacity.total()
 
     def lent(self) -> LentShare | None:
-        if (share := self._base.lending.share) is None:
+        if (share := self._local.lending.share) is None:
             return None
         disk = self.agent.guest_disk_use
         return LentShare(
@@ -192,11 +194,11 @@ class MachineHosting:
             kept_bytes=disk.kept_bytes,
             is_disk_short=disk.is_short,
             closed=self.capacity.off_duty or disk.is_closed,
-            instances_max=self._base.settings.instances,
+            instances_max=self._local.settings.instances,
         )
 
     def accepts(self, workload: ObjectId) -> bool:
-        return not refuses_strangers(self._base.settings, self._runtime) or self._owns(workload)
+        return not refuses_strangers(self._local.settings, self._runtime) or self._owns(workload)
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         if Feature.UPLINK in needs.features and self.services is None:
@@ -215,7 +217,7 @@ class MachineHosting:
 
     def _promised_gpus(self) -> list[GpuRequest]:
         keys = [key for key, figures in self.capacity.promised().items() if figures.gpu_count]
-        bindings = filter(None, (self._base.journal.bindings.get(*key) for key in keys))  # a kept place has none
+        bindings = filter(None, (self._local.journal.bindings.get(*key) for key in keys))  # a kept place has none
         return [self._gpu_request(binding.key, decode(binding.resources, Resources)) for binding in bindings]
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:
@@ -230,7 +232,7 @@ class MachineHosting:
     def conditions(self) -> list[Condition]:
         pressures = self._pressures
         warnings = self.agent.warnings
-        images = ImagesGiven(warnings, registries_of(self._base.settings), self._base.clock)
+        images = ImagesGiven(warnings, registries_of(self._local.settings), self._local.clock)
         return [
             Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.check_pressure(pressures, Pressure.DISK)),
             Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.check_pressure(pressures, Pressure.MEMORY)),
@@ -258,7 +260,7 @@ class MachineHosting:
         ]
 
     async def start(self) -> None:
-        if refuses_strangers(self._base.settings, self._runtime):
+        if refuses_strangers(self._local.settings, self._runtime):
             log.warning("without user namespaces this node accepts only its operator's workloads: see `veil doctor`")
         await self._datasets.sync()  # first: without rules the agent would stop what runs on datasets
         if isinstance(self._runtime, ContainerdRuntime):
@@ -290,10 +292,10 @@ class MachineHosting:
         share, notice = self._limited_for
         own_bytes = self._own_use.memory_bytes
         promised_milli = self.capacity.promised_cpu_milli
-        return await leave_room(self._base.settings, runtime, own_bytes, promised_milli, share, notice=notice)
+        return await leave_room(self._local.settings, runtime, own_bytes, promised_milli, share, notice=notice)
 
     def _share_and_notice(self) -> tuple[Figures | None, bool]:
-        return self._base.lending.share, bool(self._guest_book.notices)
+        return self._local.lending.share, bool(self._guest_book.notices)
 
     async def _keep_limits(self, runtime: ContainerdRuntime) -> None:
         shared = await self._leave_room(runtime)

@@ -10,9 +10,9 @@ from veil.host.agent.machine.disk_scans import DiskScans
 from veil.model.rollout.names import instance_name
 from veil.node.instances.present_replicas import PresentReplicas
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
-from veil.node.parts.later_parts import Duty, LaterParts
+from veil.node.parts.forward_references import Duty, ForwardReferences
+from veil.node.parts.local_resources import LocalResources
+from veil.node.parts.placement_and_hosting import PlacementAndHosting
 from veil.node.peers.auditing import Auditing
 from veil.node.peers.containers import MeshContainers
 from veil.node.peers.down_marks import DownMarks
@@ -42,18 +42,20 @@ class PeerProtocols:
     posts: MeshPosts
 
 
-def make_protocols(base: Foundation, state: ClusterState, work: Execution, later_parts: LaterParts) -> PeerProtocols:
+def make_protocols(
+    local: LocalResources, state: ClusterState, replicas: PlacementAndHosting, forward: ForwardReferences
+) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
-    identity = base.identity
+    identity = local.identity
     mesh = state.mesh
     access = state.view.access
-    placement = work.placement
-    agent = work.hosting.agent
+    placement = replicas.placement
+    agent = replicas.hosting.agent
     note = partial(_note_session, state)
-    present = PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
+    present = PresentReplicas(agent, replicas.hosting.meter, placement.is_outlived)
     placement.set_details(present.details)
     return PeerProtocols(
-        down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
+        down_marks=DownMarks(local=placement.local, mesh=mesh, chain=local.chain, holds_lease=placement.holds_lease),
         viewing=Viewing(
             mesh=mesh,
             projection=state.projection,
@@ -62,25 +64,25 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, later
             reports=state.reports,
             coordinates=placement.coordinates,
             hears=placement.hears,
-            on_keys=partial(later_parts.wake, Duty.OBJECTS),
+            on_keys=partial(forward.wake, Duty.OBJECTS),
         ),
         auditing=Auditing(
             name_of=state.projection.names.name_of,
             local=placement.local,
             access=access,
             mesh=mesh,
-            transcripts=work.transcripts,
+            transcripts=replicas.transcripts,
             bindings=placement.bindings,
-            verify=base.chain.verify_placement,
+            verify=local.chain.verify_placement,
         ),
-        logs=MeshLogs(identity=identity, mesh=mesh, sessions=present, access=access, random=base.random),
+        logs=MeshLogs(identity=identity, mesh=mesh, sessions=present, access=access, random=local.random),
         execs=MeshExecs(
             identity=identity,
             mesh=mesh,
             sessions=present,
             access=access,
             holders=state.reports.holders,
-            random=base.random,
+            random=local.random,
             note=note,
         ),
         use=MeshUse(
@@ -88,16 +90,16 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, later
             mesh=mesh,
             access=access,
             measuring=present,
-            disk=DiskScans(agent.disk_bytes, base.clock),
+            disk=DiskScans(agent.disk_bytes, local.clock),
         ),
         words=MeshFailureDetails(
-            identity=identity, mesh=mesh, access=access, clock=base.clock, here=present.words, reports=state.reports
+            identity=identity, mesh=mesh, access=access, clock=local.clock, here=present.words, reports=state.reports
         ),
-        containers=MeshContainers(mesh=mesh, access=access, clock=base.clock, here=present.containers, reports=state.reports),
+        containers=MeshContainers(mesh=mesh, access=access, clock=local.clock, here=present.containers, reports=state.reports),
         rounds=MeshRounds(
             identity=identity, mesh=mesh, view=state.view, own_rounds=placement.rounds_of, coordinators=placement.coordinators_of
         ),
-        posts=MeshPosts(mesh, base.settings.directory, base.clock),
+        posts=MeshPosts(mesh, local.settings.directory, local.clock),
     )
 
 

@@ -7,7 +7,7 @@ from veil.base.types import NamespaceId, ObjectId, PeerId, ReplicaKey, namespace
 from veil.model.store.projection import Projection
 from veil.model.wire.objects import namespace_id
 from veil.model.wire.steering import Steering
-from veil.node.parts.later_parts import LaterParts
+from veil.node.parts.forward_references import ForwardReferences
 from veil.node.view import NodeView
 from veil.secrecy.placement.rules.eligibility import find_workload
 
@@ -19,7 +19,7 @@ class Viewpoint:
     peer: PeerId
     projection: Projection
     view: NodeView
-    later_parts: LaterParts
+    forward: ForwardReferences
 
     def name(self) -> str:
         """Returns this node's name in the registry, which has a suffix if another node registered that name first."""
@@ -54,14 +54,14 @@ class Viewpoint:
 
     def may_show(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas while another node coordinates it."""
-        return self.view.may_be_home(workload, self.peer) or self.later_parts.views(workload)
+        return self.view.may_be_home(workload, self.peer) or self.forward.views(workload)
 
     def shows(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas.
 
         A coordinator's deputy hears of them too, but does not show them: it would keep dropping and recreating their Instances.
         """
-        return self.later_parts.coordinates(workload) or self.may_show(workload)
+        return self.forward.coordinates(workload) or self.may_show(workload)
 
     def steering(self, workload: ObjectId) -> Steering:
         """Returns what steers the workload's replicas; the defaults for one that is gone."""

@@ -27,14 +27,14 @@ class RenewalCapability(Capability):
     """Renews the keys, if the operator has given a standing consent."""
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
+        local = node.local
         projection = node.state.projection
         self._renewer = KeyRenewer(
-            LocalMember(base.identity, projection.cluster, node.state.mesh, projection, base.clock),
-            base.settings.directory,
+            LocalMember(local.identity, projection.cluster, node.state.mesh, projection, local.clock),
+            local.settings.directory,
             keys=partial(_own_keys, node),
             machine=_ThisMachine(node),
-            writes=RegistryWrites(base.chain, projection),
+            writes=RegistryWrites(local.chain, projection),
         )
 
     def loops(self) -> list[Periodic]:
@@ -58,9 +58,9 @@ class _ThisMachine:
         installed.check()
 
     async def deal(self, order: DealerOrder, note: Callable[[str], None]) -> DealerOutcome:
-        chain = self.node.base.chain
-        level = Finality(self.node.state.view.policy().finality or self.node.base.settings.finality)
-        wake = partial(ask_for_block, self.node.base.settings.directory)
+        chain = self.node.local.chain
+        level = Finality(self.node.state.view.policy().finality or self.node.local.settings.finality)
+        wake = partial(ask_for_block, self.node.local.settings.directory)
         blocks = LaterBlocks(
             chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note, wake=wake
         )
@@ -71,7 +71,7 @@ def _own_keys(node: CoreParts) -> OwnKeys | None:
     keeper = node.keys.epochs
     if (parts := keeper.parts) is None:
         return None
-    limit = limit_by(node.base.journal.rounds, parts.key_epoch, node.state.view.policy(), padded=parts.encryptor.pads_demands)
+    limit = limit_by(node.local.journal.rounds, parts.key_epoch, node.state.view.policy(), padded=parts.encryptor.pads_demands)
     is_prepared = keeper.prepared.is_ok or keeper.prepared.reason == keeper.fhe.reason == "ClassUnreachable"
     prepared = keeper.next_parts.key_epoch if keeper.next_parts is not None and is_prepared else None
     return OwnKeys(parts.key_epoch, limit.used / max(1, limit.allowed), keeper.fhe.reason in SHARE_LOST, prepared)

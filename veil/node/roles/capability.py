@@ -28,14 +28,14 @@ class RolesCapability(Capability):
     """
 
     def __init__(self, node: CoreParts) -> None:
-        base = node.base
+        local = node.local
         state = node.state
         self._node = node
         self._organisation = OwnOrganisation(
             state.projection,
             state.view.access,
-            base.identity.peer_id,
-            base.chain.operator,
+            local.identity.peer_id,
+            local.chain.operator,
             lambda namespace: bool(state.store.list(GUEST, namespace)),
         )
         self._opened: tuple[Address, RoleSharing] | None = None
@@ -75,11 +75,13 @@ class RolesCapability(Capability):
             self._opened[1].book.namespaces_changed()
 
     def _sharing(self) -> RoleSharing:
-        base = self._node.base
+        local = self._node.local
         state = self._node.state
         organisation = self._organisation
         if self._opened is None or self._opened[0] != organisation.id():
-            book = RoleBook(base.settings.directory / "roles" / organisation.id(), state.store, organisation.life_of, base.clock)
-            wake = partial(self._node.later_parts.wake, LOOP)
-            self._opened = organisation.id(), RoleSharing(book, state.mesh, organisation.other_nodes, base.clock, wake)
+            book = RoleBook(
+                local.settings.directory / "roles" / organisation.id(), state.store, organisation.life_of, local.clock
+            )
+            wake = partial(self._node.forward.wake, LOOP)
+            self._opened = organisation.id(), RoleSharing(book, state.mesh, organisation.other_nodes, local.clock, wake)
         return self._opened[1]

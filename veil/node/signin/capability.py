@@ -14,12 +14,12 @@ class SignInCapability(Capability):
     """Holds the node's :class:`SignIns`."""
 
     def __init__(self, core: CoreParts) -> None:
-        self._base = core.base
+        self._local = core.local
 
     @cached_property
     def _sign_ins(self) -> SignIns:
-        base = self._base
-        return SignIns(base.settings.oidc, base.endpoint.directory, base.clock, base.random)
+        local = self._local
+        return SignIns(local.settings.oidc, local.endpoint.directory, local.clock, local.random)
 
     def loops(self) -> Sequence[Periodic]:
         return (Periodic("sessions", lambda: self._sign_ins.keep_up(), UPKEEP_S),)

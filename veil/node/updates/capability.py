@@ -23,10 +23,10 @@ class UpdatesCapability(Capability):
     """Gives keys to changed objects as a home node, keeps them as a committee member, and fetches them as a replica's holder."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._updated = node.work.updated_objects
+        self._updated = node.replicas.updated_objects
         self._keeper = DepositKeeper(node)
         self._handlers = dict(self._keeper.handlers)
-        link = CommitteeLink(node.state.mesh, partial(standby_committee, node.work.placement.local), self._handlers)
+        link = CommitteeLink(node.state.mesh, partial(standby_committee, node.replicas.placement.local), self._handlers)
         self._giver = KeyGiver(node, link)
         self._fetcher = UpdateFetcher(node, link)
         self._handlers[OBJECT_KEYS] = self._giver.serve

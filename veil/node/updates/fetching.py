@@ -16,7 +16,7 @@ from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
 from veil.node.parts.capability import CoreParts
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.secrecy.placement.log.leaves import key_of
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ class UpdateFetcher:
     def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
         self._node = node
         self._state = node.state
-        self._updated = node.work.updated_objects
+        self._updated = node.replicas.updated_objects
         self._link = link
         self._tasks: dict[NamespaceId, asyncio.Task[None]] = {}
 
@@ -61,7 +61,7 @@ class UpdateFetcher:
 
     async def _fetch_all(self, namespace: NamespaceId) -> None:
         lacking = {key: rows for key, rows in self._updated.missing_values().items() if key.namespace_id == namespace}
-        for record in self._node.work.placement.records_of(namespace):
+        for record in self._node.replicas.placement.records_of(namespace):
             if isinstance(record.report, Renew) and record.report.status.phase not in ("Succeeded", "Failed"):
                 await self._fetch(
                     namespace, encode(ObjectKeysQuestion(record)), lacking.get(key_of(record.report.bound.leaf), [])
@@ -89,7 +89,7 @@ class UpdateFetcher:
         except (VeilError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.debug("a changed object cannot be opened: %s", type(error).__name__)
         else:
-            self._node.later_parts.wake(Duty.AGENT)
+            self._node.forward.wake(Duty.AGENT)
 
     async def _ask_home(self, home: PeerId, question: bytes) -> ObjectKeys:
         try:

@@ -47,8 +47,8 @@ class KeyGiver:
 
     def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
         self._state = node.state
-        self._peer = node.base.identity.peer_id
-        self._clock = node.base.clock
+        self._peer = node.local.identity.peer_id
+        self._clock = node.local.clock
         self._link = link
         self._deposited: dict[ObjectId, _WorkloadDeposits] = {}
 

@@ -27,8 +27,8 @@ class DepositKeeper:
 
     def __init__(self, node: CoreParts) -> None:
         self._state = node.state
-        self._placement = node.work.placement
-        self._folder = node.base.settings.directory / FOLDER
+        self._placement = node.replicas.placement
+        self._folder = node.local.settings.directory / FOLDER
         self._writing = asyncio.Lock()
         self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._store_deposit, STANDBY_KEYS: self._answer}
 

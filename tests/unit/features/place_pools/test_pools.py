@@ -151,14 +151,14 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
 
 @pytest.mark.parametrize(("stays_queued", "pools"), [(True, 1), (False, 0)])
 async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, stays_queued, pools):
-    read, node = {}, Mock(**{"upkeep.writer": AsyncMock(), "work.placement.local.settings": LAN})
-    node.work.placement.local.random.bytes = bytes
+    read, node = {}, Mock(**{"writers.writer": AsyncMock(), "replicas.placement.local.settings": LAN})
+    node.replicas.placement.local.random.bytes = bytes
     node.state.follower.standstill = None
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
     monkeypatch.setattr(capability, "find_workload", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
     home = capability.PlacePoolsCapability(node)
-    (report,) = node.work.placement.follow_queue.call_args.args
+    (report,) = node.replicas.placement.follow_queue.call_args.args
     for is_queued in (True, stays_queued):
         for one in ALIKE:
             report(one.keys[0], is_queued)
@@ -166,4 +166,4 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     await home.loops()[0].work()
     await asyncio.sleep(0)
     await home.close()
-    assert node.upkeep.writer.create_pool.await_count == pools
+    assert node.writers.writer.create_pool.await_count == pools

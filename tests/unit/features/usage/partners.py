@@ -28,8 +28,8 @@ from veil.model.wire.sealed import make_part, new_content_key
 from veil.node.duties import Duties
 from veil.node.parts import cluster_state
 from veil.node.parts.assembly import close_parts, make_parts
-from veil.node.parts.foundation import make_foundation
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
+from veil.node.parts.local_resources import make_local_resources
 from veil.node.waking import wake_on_changes
 
 NAMES = ("lab-1", "lab-2", "clinic-1", "clinic-2", "city-1")
@@ -59,25 +59,25 @@ class PartnerNode:
 
     async def start(self):
         where = {"directory": self.directory, "name": self.name, "rpc_urls": ("http://chain.invalid",), "contract": NOBODY}
-        base = make_foundation(NodeSettings(runtime="process", **where))
-        base = dataclasses.replace(base, clock=LoopClock(), runtime=FakeRuntime(self.machine))
-        base.chain.cluster = self.world.chain.cluster
+        local = make_local_resources(NodeSettings(runtime="process", **where))
+        local = dataclasses.replace(local, clock=LoopClock(), runtime=FakeRuntime(self.machine))
+        local.chain.cluster = self.world.chain.cluster
         with patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: self.mesh):
-            parts = self.parts = make_parts(base)
+            parts = self.parts = make_parts(local)
         self.reader.projection, parts.state.follower.caught_up = parts.state.projection, True
         self.read_chain()
         self.world.network.revive(self.peer)
         await self.mesh.start()
-        parts.upkeep.membership._publish = AsyncMock()
-        await parts.upkeep.membership.sync()
+        parts.writers.membership._publish = AsyncMock()
+        await parts.writers.membership.sync()
         duties, by_type = Duties(parts), {type(capability): capability for capability in parts.capabilities}
-        self.usage, parts.later_parts.loops = by_type[UsageCapability], duties.loops()
+        self.usage, parts.forward.loops = by_type[UsageCapability], duties.loops()
         self.verbs = parts.listeners.api._backend(Caller(name="you")).verbs
-        wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, parts.later_parts.wake, duties.table)
-        parts.work.placement.subscribe_bindings(partial(parts.later_parts.wake, Duty.AGENT))
-        await parts.work.hosting.agent.start()
+        wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, parts.forward.wake, duties.table)
+        parts.replicas.placement.subscribe_bindings(partial(parts.forward.wake, Duty.AGENT))
+        await parts.replicas.hosting.agent.start()
         names = [Duty.AGENT, Duty.OBJECTS, *(loop.name for loop in by_type[self.world.capability].loops())]
-        self._loops = [asyncio.create_task(parts.later_parts.loops[name].run()) for name in names]
+        self._loops = [asyncio.create_task(parts.forward.loops[name].run()) for name in names]
 
     async def stop(self, *, is_killed=False):
         for task in self._loops:
@@ -98,7 +98,7 @@ class PartnerNode:
         proof = any_bound(self.peer)
         proof = replace(proof, leaf=replace(proof.leaf, object_id=order.object_id, generation=order.generation, replica=replica))
         binding = dataclasses.replace(order, replica=replica, bound=encode(proof), leaf=encode(proof.leaf))
-        holdings = self.parts.work.placement._core.holdings
+        holdings = self.parts.replicas.placement._core.holdings
         holdings._put(binding.key, binding)
         holdings._adopt(binding.key, binding)
         for home in self.world.running(order.namespace):
@@ -106,7 +106,7 @@ class PartnerNode:
         return binding.key
 
     def end(self, key):
-        self.parts.work.placement.evict(key, at_once=True)
+        self.parts.replicas.placement.evict(key, at_once=True)
 
     def finish(self, key):
         self.machine.finish(f"{key.text}-fit", 0)

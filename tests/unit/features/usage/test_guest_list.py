@@ -63,7 +63,11 @@ async def test_only_the_site_reads_past_the_rules_of_a_dataset(world):
     host = world.nodes["clinic-1"]
     host.win(await world.apply("lab", "train", 1))
     await asyncio.sleep(2)
-    (guest,), rules, refusal = listed(host), host.parts.work.hosting.agent.sessions._datasets, Forbidden("the site forbids it")
+    (guest,), rules, refusal = (
+        listed(host),
+        host.parts.replicas.hosting.agent.sessions._datasets,
+        Forbidden("the site forbids it"),
+    )
     rules.check = Mock(side_effect=refusal)
     for name in ("clinic-1", "clinic-2"):
         assert await log_of(world.nodes[name], guest, for_site=True) == b"epoch 1\n"
@@ -78,7 +82,7 @@ async def test_a_task_is_a_pod_and_keeps_its_log(world):
         await world.apply("lab", "pool", 2, labels={"veil.dev/max-slots": "1"}, taskPool=True),
         await world.apply("lab", "like", 1),
     )
-    slot, slots = host.win(pool), host.parts.work.hosting.slots
+    slot, slots = host.win(pool), host.parts.replicas.hosting.slots
     await asyncio.sleep(1)
     order = TaskOrder(bytes(16), slots.node.leaf(slot), "task", GENERATIONS.start, 0, task.template, task.resources)
     assert slots.admit(world.nodes["lab-1"].peer, order) == "accepted"

@@ -14,11 +14,11 @@ from veil.node.parts.machine_hosting import MachineHosting
 
 def health_of(**parts: Any) -> Health:
     """Returns the health of a node that has ``parts``, and a mock for each other one. It runs on a machine."""
-    work = MagicMock(hosting=MagicMock(conditions=lambda: MachineHosting.conditions(MagicMock())))
+    replicas = MagicMock(hosting=MagicMock(conditions=lambda: MachineHosting.conditions(MagicMock())))
     core = MagicMock()
-    core.base.identity.peer_id = bytes(32)
-    core.base.settings = NodeSettings(directory=Path("/node"), name="here", rpc_urls=("http://chain.invalid",), contract="")
-    parts = {"work": work, "capabilities": [make(core) for make in CAPABILITIES]} | parts
+    core.local.identity.peer_id = bytes(32)
+    core.local.settings = NodeSettings(directory=Path("/node"), name="here", rpc_urls=("http://chain.invalid",), contract="")
+    parts = {"replicas": replicas, "capabilities": [make(core) for make in CAPABILITIES]} | parts
     return make_health(**{name: MagicMock() for name in inspect.signature(make_health).parameters} | parts)
 
 

@@ -15,13 +15,13 @@ async def test_a_chain_whose_blocks_never_get_final_is_told(missing: str, said: 
     base, state = MagicMock(), MagicMock()
     base.chain.missing_levels, base.settings.finality = {missing}, "finalized"
     state.view.policy.return_value.finality = ""
-    found = await verdict("BlocksFinal", health_of(base=base, state=state))
+    found = await verdict("BlocksFinal", health_of(local=base, state=state))
     assert found.message.startswith(said)
     assert found.is_ok == (not said)
 
 
 async def test_no_ether_and_unforeseen_errors_are_conditions() -> None:
-    health = health_of(base=MagicMock(faults=Mock(problem="KeyError in loop.py:7")))
+    health = health_of(local=MagicMock(faults=Mock(problem="KeyError in loop.py:7")))
     health.funds.problem = "no ether"
     assert await verdict("Funded", health) == (False, "NoEther", "no ether")
     assert await verdict("Working", health) == (False, "UnexpectedError", "KeyError in loop.py:7")
@@ -39,7 +39,7 @@ async def test_a_key_holder_that_has_left_is_named(status: str | None, is_member
 
 async def test_a_runtime_that_does_not_answer_is_told() -> None:
     runtime = AsyncMock()
-    health = health_of(base=MagicMock(runtime=runtime))
+    health = health_of(local=MagicMock(runtime=runtime))
     assert await verdict("RuntimeReady", health) == (True, "Answers", "")
     runtime.version.side_effect = RuntimeUnavailable("no socket")
     assert await verdict("RuntimeReady", health) == (False, "Away", "RuntimeUnavailable: no socket")
@@ -50,7 +50,7 @@ async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> Non
     state = Mock(projection=Mock(node=Mock(return_value=row)))
 
     async def registered(operator: str) -> ConditionVerdict:
-        return await verdict("Registered", health_of(base=MagicMock(chain=Mock(operator=operator)), state=state))
+        return await verdict("Registered", health_of(local=MagicMock(chain=Mock(operator=operator)), state=state))
 
     found = await registered("0xold")
     assert (found.is_ok, found.reason) == (False, "OtherOperator")
@@ -66,6 +66,6 @@ async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> Non
 )
 async def test_keys_are_ready_once_the_committee_holds_this_nodes_pads(epoch: str, pads: str, said: str) -> None:
     health = health_of(
-        keys=Mock(epochs=Mock(problem=epoch, refusal=None, error=None)), work=MagicMock(placement=Mock(pads_problem=pads))
+        keys=Mock(epochs=Mock(problem=epoch, refusal=None, error=None)), replicas=MagicMock(placement=Mock(pads_problem=pads))
     )
     assert (await verdict("KeysReady", health)).message == said

@@ -30,7 +30,7 @@ class CheckedEndpoint(GethPool):
             raise ConnectionRefusedError
         return self.answers[method]
 
-    def foundation(self, directory: Path, registry: Address = OPERATOR) -> Mock:
+    def local_resources(self, directory: Path, registry: Address = OPERATOR) -> Mock:
         signer = LocalSigner.generate()
         chain = RegistryChain("http://pool.invalid", registry, signer)
         chain.endpoints.current()._exchange = self.exchange  # type: ignore[method-assign]
@@ -43,7 +43,7 @@ class CheckedEndpoint(GethPool):
 )
 async def test_it_starts_and_uses_only_the_right_chain(tmp_path: Path, answers: dict[str, Any] | None, words: str) -> None:
     endpoint, follower = CheckedEndpoint(), Mock()
-    first, base = endpoint.foundation(tmp_path), endpoint.foundation(tmp_path)
+    first, base = endpoint.local_resources(tmp_path), endpoint.local_resources(tmp_path)
     assert await start_chain(first, asyncio.Event())
     endpoint.answers = None
     assert await asyncio.wait_for(start_chain(base, asyncio.Event()), CHAIN_WAIT_S + 1)
@@ -61,7 +61,7 @@ async def test_it_starts_and_uses_only_the_right_chain(tmp_path: Path, answers: 
 
 async def test_it_waits_for_a_registry_that_it_has_never_seen(tmp_path: Path) -> None:
     endpoint = CheckedEndpoint()
-    await start_chain(endpoint.foundation(tmp_path), asyncio.Event())
+    await start_chain(endpoint.local_resources(tmp_path), asyncio.Event())
     endpoint.answers = None
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(start_chain(endpoint.foundation(tmp_path, Address("0x" + "22" * 20)), asyncio.Event()), 60)
+        await asyncio.wait_for(start_chain(endpoint.local_resources(tmp_path, Address("0x" + "22" * 20)), asyncio.Event()), 60)

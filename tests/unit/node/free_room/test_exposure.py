@@ -63,7 +63,7 @@ def test_counts_wait_for_their_time_and_for_a_full_disk(counters: Counters) -> N
 
 async def test_a_whole_node_counts_by_organisation_and_shows_no_guest(tmp_path: Path) -> None:
     async with whole_node(tmp_path, secret_reserve_percent=10) as whole:
-        local, member = whole.node.work.placement.local, whole.peers["member"].account
+        local, member = whole.node.replicas.placement.local, whole.peers["member"].account
         own = next(row.operator for row in local.view.nodes() if row.peer == local.peer)
         for owner in (own, *[member] * 30, whole.peers["stranger"].account):
             whole.world.transfer(owner)

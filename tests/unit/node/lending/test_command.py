@@ -33,11 +33,11 @@ pytestmark = pytest.mark.long(in_ci=True)
 class Operated:
     def __init__(self, whole, capsys):
         self.node, self.world, self._capsys = whole.node, whole.world, capsys
-        self.directory = whole.node.base.settings.directory
+        self.directory = whole.node.local.settings.directory
 
     @property
     def binding(self):
-        return self.node.work.placement.bindings()[0]
+        return self.node.replicas.placement.bindings()[0]
 
     async def veil(self, line, code=0):
         self._capsys.readouterr()
@@ -54,7 +54,7 @@ class Operated:
         await next(part for part in self.node.capabilities if isinstance(part, kind)).loops()[number].work()
 
     async def become(self, status):
-        self.world.register(self.node.base.identity, name="here", status=status)
+        self.world.register(self.node.local.identity, name="here", status=status)
         await self.node.state.reader.sync()
 
 
@@ -63,7 +63,9 @@ async def here(tmp_path, capsys):
     async with whole_node(tmp_path, secret_reserve_percent=10) as whole:
         operated, lab = Operated(whole, capsys), OrganisationRow(id=OWNER, name="lab", key=OWNER, seat=bytes(32), joined=1)
         whole.world.write(lambda writer: writer.put_organisation_record(lab))
-        whole.node.work.placement._core.holdings._put(operated.binding.key, replace(operated.binding, resources=encode(FIGURES)))
+        whole.node.replicas.placement._core.holdings._put(
+            operated.binding.key, replace(operated.binding, resources=encode(FIGURES))
+        )
         whole.node.state.follower.caught_up = True
         await whole.node.listeners.api.listen_unix(tmp_path / "api.sock")
         yield operated
@@ -75,16 +77,16 @@ async def test_terms_hold_when_the_command_returns(here):
         assert words in shown
     assert "did you mean lab" in await here.veil("lend 10% --to lap", 1)
     assert "lend at most cpu=" in await here.veil("lend cpu=9999", 1)
-    assert here.node.base.lending.terms == WHATEVER_IS_FREE
+    assert here.node.local.lending.terms == WHATEVER_IS_FREE
     assert await here.notices("cpu=200m") == [("hello-1-2", "lab", "ShareExceeded")]
-    assert read_terms(here.directory).share.cpu_milli == here.node.base.lending.share.cpu_milli == 200
+    assert read_terms(here.directory).share.cpu_milli == here.node.local.lending.share.cpu_milli == 200
     assert await here.notices("cpu=250m --quota lab:memory=32Mi") == [("hello-1-2", "lab", "QuotaExceeded")]
-    assert here.node.work.hosting.slots.node.is_closed(here.binding.key)
+    assert here.node.replicas.hosting.slots.node.is_closed(here.binding.key)
     assert await here.notices("--quota lab:unlimited --to lab") == []
     assert "does not lend" in await here.veil("lend --to none")
     assert (here.binding.state, here.node.state.guests.admits(HELLO)) == ("bound", False)
     assert "is stopping" in await here.veil("lend --notice 0")
-    assert (here.binding.state, here.node.work.placement.at_once) == ("superseded", set())
+    assert (here.binding.state, here.node.replicas.placement.at_once) == ("superseded", set())
 
 
 async def test_a_machine_that_cannot_answer_guests_says_what_they_read(here, monkeypatch):
@@ -117,7 +119,7 @@ async def test_lend_and_doctor_warn_of_another_program_than_runc(here, monkeypat
 
 async def test_memory_in_use_counts_against_a_smaller_share(here):
     assert await here.notices("memory=64Mi") == []
-    here.node.work.hosting.meter.used = AsyncMock(return_value=[Used(here.binding.key, "main", 0, 65 << 20, 0)])
+    here.node.replicas.hosting.meter.used = AsyncMock(return_value=[Used(here.binding.key, "main", 0, 65 << 20, 0)])
     await here.loop(number=1)
     await here.loop()
     assert await here.notices() == [("hello-1-2", "lab", "ShareExceeded")]
@@ -156,7 +158,7 @@ async def test_only_the_nodes_operators_see_and_change_the_terms(here):
             assert await api.code("PATCH", LENDING_PATH, {"notice": "1m"}, user=role) == code
         for path, change in (("", {"notise": "0"}), ("", {"notice": 0}), ("?dryRun=All", {"notice": "0"})):
             assert await api.code("PATCH", LENDING_PATH + path, change) in (400, 422)
-    assert here.node.base.lending.terms.notice_s == 60
+    assert here.node.local.lending.terms.notice_s == 60
 
 
 async def test_the_doctor_names_the_command_that_hides_the_load(here):

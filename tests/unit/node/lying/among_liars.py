@@ -78,12 +78,12 @@ class AmongLiars(Whole):
         self.machines = [self._register(number, account) for number, account in enumerate(accounts)]
         _, self.host, self.member, *self.liars = self.machines
         self.peers["winner"] = self.host
-        self.local, self.numbers = self.node.work.placement.local, count(1)
+        self.local, self.numbers = self.node.replicas.placement.local, count(1)
         self.noted = []
         self.local.epoch = parts_of(key_epoch_of([HOME.peer_id, self.member.peer, self.liars[0].peer], 2), HOME.peer_id)
         self.tasks = self.capability(TasksCapability)
         self.node.state.follower.caught_up = True
-        await self.node.upkeep.membership.sync()
+        await self.node.writers.membership.sync()
         for machine in self.machines[1:]:
             machine.mesh.allow({HOME.peer_id: ()})
             machine.mesh.serve(TASKS, _accept_tasks)
@@ -103,7 +103,7 @@ class AmongLiars(Whole):
         await self.world.namespace(HOME.peer_id)
         self.world.transfer(OWNER)
         await self.node.state.reader.sync()
-        self.node.later_parts.loops = {"tasks": Mock()}
+        self.node.forward.loops = {"tasks": Mock()}
         kinds = {kind.stored: kind for kind in reversed(KINDS)}
         main = pod_spec("okapi-sealed")["containers"][0] | {"ports": [{"containerPort": 80}]}
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
@@ -117,7 +117,7 @@ class AmongLiars(Whole):
 
     async def apply(self, kind, name, spec, generation=1):
         """Admits the object as the API does, and writes it to the chain."""
-        writer, base = Mock(wraps=FakeWriter()), self.node.base
+        writer, base = Mock(wraps=FakeWriter()), self.node.local
         self.world.store.delete(kind.stored, "default", name)
         verbs = Verbs(self.world.store, writer, base.clock, base.random)
         await verbs.create(USER, target(kind), {"metadata": {"name": name}, "spec": spec}, Options())
@@ -195,7 +195,7 @@ class AmongLiars(Whole):
 
     async def turn(self, seconds=0.0):
         await asyncio.sleep(seconds)
-        self.node.work.placement._look_again(view_changed=True)
+        self.node.replicas.placement._look_again(view_changed=True)
         await asyncio.sleep(0.1)
 
     def endorsements_sent(self, leaf):
@@ -226,7 +226,7 @@ class AmongLiars(Whole):
             await self.send(machine, "services/3", ServicesQuestion(namespace=SPACE))
 
     def _note_names(self):
-        store, names = self.world.store, self.node.traffic.service_directory._names
+        store, names = self.world.store, self.node.routing.service_directory._names
         self.noted += [(replica.peer, "connections") for replica in names.ready(HELLO, unready=True)]
         for subset in endpoints(store.get("Service", "default", "web"), store)["subsets"]:
             for address in subset.get("addresses", ()):
@@ -234,7 +234,7 @@ class AmongLiars(Whole):
                 self.noted.append((self.machines[number].peer, "Endpoints"))
 
     async def _note_claims(self):
-        places = self.node.upkeep.claim_places
+        places = self.node.writers.claim_places
         with patch.object(places._writer, "write") as write, patch.multiple(places, _acts=bool, _is_down=lambda place: False):
             await places.sync()
         for call in write.call_args_list:
@@ -243,7 +243,7 @@ class AmongLiars(Whole):
             ]
 
     async def _open_instances(self):
-        execs, home, uses = self.node.protocols.execs, self.node.traffic.uplinks, []
+        execs, home, uses = self.node.protocols.execs, self.node.routing.uplinks, []
         for instance in self.world.store.list("Instance"):
             uses += [execs.open_exec(instance, container="main", command=["sh"], tty=False), execs.open_port(instance, 80)]
             uses.append(home.attach(instance))

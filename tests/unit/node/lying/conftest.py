@@ -5,12 +5,12 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.lying.among_liars import HOME, AmongLiars
 from tests.unit.secrecy.access.whole_node import whole_node
-from veil.node.parts import foundation
+from veil.node.parts import local_resources
 
 
 @pytest.fixture
 async def world(tmp_path, monkeypatch):
-    monkeypatch.setattr(foundation, "SystemClock", LoopClock)
+    monkeypatch.setattr(local_resources, "SystemClock", LoopClock)
     async with whole_node(tmp_path, kind=AmongLiars, identity=HOME) as world:
         yield world
         await world.tasks.close()

@@ -19,7 +19,7 @@ ENDED = InstanceStatus(phase="Terminating", reason=STOPPED)
 
 def claimant(world, workload):
     """Returns the lying machine with the highest rank in the workload's shard."""
-    ranks = world.node.work.placement.coordinators_of(workload)
+    ranks = world.node.replicas.placement.coordinators_of(workload)
     return next(liar for peer in ranks for liar in world.liars if liar.peer == peer)
 
 

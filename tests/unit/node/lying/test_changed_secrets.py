@@ -24,7 +24,7 @@ from veil.model.wire.presence import Presence
 from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
 from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.node.updates.capability import UpdatesCapability
 from veil.node.updates.fetching import HOME_PATIENCE_S
 from veil.secrecy.access.table import Content
@@ -109,14 +109,14 @@ async def test_two_members_stand_in_for_a_dead_home_node_and_only_to_the_holder(
 
 async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world, tmp_path):
     node, store, answer = world.node, world.world.store, AsyncMock()
-    node.later_parts.loops[Duty.AGENT] = Mock()
+    node.forward.loops[Duty.AGENT] = Mock()
     old = await rotate(world, b"old", 2)
     objects = gather_contents(TEMPLATE, lambda kind, name: store.find(kind, "default", name))
     bindings = [
-        replace(node.work.placement.bindings()[0], template=encode(Body(spec={"template": TEMPLATE, "objects": objects})))
+        replace(node.replicas.placement.bindings()[0], template=encode(Body(spec={"template": TEMPLATE, "objects": objects})))
     ]
 
-    def seen(updated=node.work.updated_objects):
+    def seen(updated=node.replicas.updated_objects):
         (instance,) = updated.apply_to(desired_instances(bindings, world.world.projection, caught_up=True), bindings).values()
         return [variable["value"] for variable in instance.spec["containers"][0].get("env", ())], instance.awaits_objects
 
@@ -140,7 +140,7 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     assert seen() == (["old"], False)
     await fetch(new)
     await asyncio.gather(*world.capability(UpdatesCapability)._fetcher._tasks.values())
-    restarted = UpdatedObjects(tmp_path, HOME, world.world.projection, node.base.clock)
+    restarted = UpdatedObjects(tmp_path, HOME, world.world.projection, node.local.clock)
     await restarted.sweep()
     assert seen() == seen(restarted) == (["okapi-new"], False)
     (file,) = (tmp_path / FOLDER).iterdir()

@@ -86,7 +86,7 @@ async def test_a_node_that_has_reported_its_stop_cannot_take_that_back(world):
     await report(world, old, ENDED)
     assert await gifts(world, old) == set()
     record = StatusRecord(number=1, report=Renew(old.bound, RUNNING), endorsements=old.endorsements)
-    assert world.node.work.placement.admit(old.leaf.peer, record) is None, "nor from a committee member"
+    assert world.node.replicas.placement.admit(old.leaf.peer, record) is None, "nor from a committee member"
     assert EndedClaims(world.world.store, world.world.projection).has(old.leaf), "nor after a restart"
     assert await gifts(world, world.true_claim(world.liars[0], HELLO, generation=2)) == SERVING, "it can win again"
 

@@ -45,13 +45,13 @@ def no_threads(monkeypatch):
 
 async def load(world, namespace="default"):
     world.set_policy(HOME_IMAGES.since, has_channel=False)
-    directory = world.node.base.settings.directory
+    directory = world.node.local.settings.directory
     async with LayoutSource(write_archive(directory / "image-a.tar", LAYER)) as source:
         return (await NamespaceImages(directory, namespace).load("app:1", source, max)).digest
 
 
 def source_at(world, machine, digest, namespace="default"):
-    return HomeSource(machine.mesh, [HOME.peer_id], parse_reference(f"app@{digest}#{namespace}"), world.node.base.clock)
+    return HomeSource(machine.mesh, [HOME.peer_id], parse_reference(f"app@{digest}#{namespace}"), world.node.local.clock)
 
 
 async def test_only_a_holder_of_the_namespace_gets_it(world):
@@ -90,13 +90,13 @@ async def test_a_template_gets_the_digest_where_its_replicas_can_fetch_it(world)
     template = {"containers": [{"image": name, "imagePullPolicy": "Never"} for name in names]}
 
     def pins():
-        return home_images(node.base.settings.directory, node.state.viewpoint, "default", template)
+        return home_images(node.local.settings.directory, node.state.viewpoint, "default", template)
 
     pinned = [container["image"] for container in by_digest(template, pins())["containers"]]
     assert pinned == [f"app:1@{digest}#home", f"app@{digest}#home", *names[2:]]
     needs = with_digests(MachineNeeds(images=names), pins())
     assert needs.images == (f"app:1@{digest}", *names[1:])
-    assert not node.work.hosting.gives(DATABASE, needs), "this node has no containerd"
+    assert not node.replicas.hosting.gives(DATABASE, needs), "this node has no containerd"
     assert "home node" in refusal(needs, KubernetesSettings())
     world.set_policy((0, 8, 0), has_channel=False)
     with pytest.raises(Forbidden, match="older nodes"):

@@ -88,7 +88,7 @@ async def test_budgets_that_an_older_release_stored_stay_count_and_can_be_writte
         store.put({"apiVersion": VERSION, "kind": KIND, "metadata": {"namespace": "default", "name": name}, "spec": spec})
     await world.node.state.reader.sync()
     assert await turns(world.host, 0) == ["DisruptionBudget"]
-    verbs = Verbs(store, writer, world.node.base.clock, world.node.base.random)
+    verbs = Verbs(store, writer, world.node.local.clock, world.node.local.random)
     web, wrong = (RequestTarget(kind=KUBERNETES_BUDGET, namespace="default", name=name) for name in ("web", "wrong"))
     await verbs.delete(USER, wrong, Options(), {})
     await verbs.patch(USER, web, MERGE, {"metadata": {"annotations": {"a": "b"}}}, Options())
@@ -98,7 +98,7 @@ async def test_budgets_that_an_older_release_stored_stay_count_and_can_be_writte
 
 
 async def state_after_asking(world):
-    draining = world.node.work.draining
+    draining = world.node.replicas.draining
     draining.sync(off_duty=True)
     await world.capability(MovesCapability)._requests.sync()
     (replica,) = draining.leaving()
@@ -129,5 +129,5 @@ async def test_a_coordinator_cannot_override_a_budget_and_judges_for_a_dead_home
     for machine in world.machines[1:]:
         machine.mesh.serve(MOVE_TURNS, AsyncMock(return_value=encode(TurnsAnswer(("Granted",)))))
     assert await state_after_asking(world) == "BudgetUnknown"
-    world.node.work.draining.under_notice = frozenset({ReplicaKey(HELLO, 1, 2)})
+    world.node.replicas.draining.under_notice = frozenset({ReplicaKey(HELLO, 1, 2)})
     assert await state_after_asking(world) == "Moving"

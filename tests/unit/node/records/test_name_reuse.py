@@ -151,8 +151,8 @@ async def test_an_owner_that_creates_its_namespace_again_has_a_deleted_claim_bac
 @pytest.mark.parametrize("caught_up", [False, True])
 async def test_a_node_ends_what_is_outlived_once_it_has_caught_up_and_seals_none_of_it_again(caught_up: bool) -> None:
     parts = MagicMock()
-    placement, demands, duties = parts.work.placement, AsyncMock(), Duties(parts)
-    parts.state.follower.caught_up, parts.base.identity.peer_id, parts.upkeep.writer.demands = caught_up, bytes(32), demands
+    placement, demands, duties = parts.replicas.placement, AsyncMock(), Duties(parts)
+    parts.state.follower.caught_up, parts.local.identity.peer_id, parts.writers.writer.demands = caught_up, bytes(32), demands
     placement.bindings.return_value = []
     await duties._sync_agent()
     assert placement.end_outlived.called == caught_up

@@ -70,7 +70,7 @@ def test_each_module_that_reads_the_view_and_removes_is_listed():
 async def test_each_loop_waits_for_the_view_that_it_needs(tmp_path):
     async with whole_node(tmp_path) as whole:
         duties = Duties(whole.node)
-        whole.node.later_parts.loops = duties.loops()
+        whole.node.forward.loops = duties.loops()
         whole.node.state.follower.caught_up = True
         assert {loop.name for loop in duties.table if loop.removes} == set(BY_ABSENCE.values())
         assert [loop.name for loop in duties.table if loop.all_signers] == ["data of deleted claims"]
@@ -86,7 +86,7 @@ async def test_each_loop_waits_for_the_view_that_it_needs(tmp_path):
 def test_a_running_node_keeps_unnamed_files_until_its_view_is_complete(tmp_path):
     async def run():
         async with made_up_cluster(tmp_path, 3) as cluster:
-            reach_head = cluster.parts.upkeep.channel._reach_head
+            reach_head = cluster.parts.writers.channel._reach_head
             reach_head.return_value = False
             files = [tmp_path / name for name in ("claims/a/.left", "home-keys/a", "standby-keys/a", "standby-names/a")]
             for path in files:
@@ -104,11 +104,11 @@ def test_a_running_node_keeps_unnamed_files_until_its_view_is_complete(tmp_path)
 def test_a_cronjob_is_gone_only_if_a_complete_view_lacks_it(tmp_path):
     async def run():
         async with made_up_cluster(tmp_path, 3) as cluster:
-            is_gone = cluster.parts.upkeep.endings._is_cronjob_gone
+            is_gone = cluster.parts.writers.endings._is_cronjob_gone
             cluster.write(cluster._anchor(Envelope(kind="CronJob", namespace=NAMESPACE, name="unread", uid=bytes(16))))
             assert not await is_gone(NAMESPACE, "unread")
             assert await is_gone(NAMESPACE, "deleted")
-            cluster.parts.upkeep.channel._reach_head.return_value = False
+            cluster.parts.writers.channel._reach_head.return_value = False
             assert not await is_gone(NAMESPACE, "deleted")
 
     in_virtual_time(run())

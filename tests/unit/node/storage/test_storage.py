@@ -75,7 +75,7 @@ async def churn(cluster, name):
 def test_a_churn_of_every_kind_leaves_only_what_the_page_allows(tmp_path):
     async def run():
         async with made_up_cluster(tmp_path, 3) as cluster:
-            clock = cluster.parts.base.clock
+            clock = cluster.parts.local.clock
             blobs = BlobFolder(cluster.parts.state.mesh, tmp_path / "blobs", clock)
             cluster.write(cluster.config_map("lasting"))
             await asyncio.sleep(30)

@@ -69,7 +69,7 @@ _FOLLOWED = {
 
 def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
     """As ``peer`` would ask them. Each is about what there is."""
-    own, winner, name = whole.node.base.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
+    own, winner, name = whole.node.local.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
     renew = example_with(rounds.Renew, bound=bound(peer.peer, 0))
     renewal = signed_by(whole, peer, renew)
     of = SourcesQuestion(namespace=SPACE)
@@ -168,7 +168,7 @@ def signed_by(whole: Whole, peer: Peer, message: Message) -> Signed:
 
 async def open_some(whole: Whole, peer: Peer) -> None:
     """``peer`` has a log and a command open."""
-    here = whole.node.base.identity.peer_id
+    here = whole.node.local.identity.peer_id
     await peer.mesh.request(here, "logs-open/1", encode(LogOpen(reader=OPEN, follow=True, **REPLICA)))
     await peer.mesh.request(here, "exec-open/1", encode(ExecOpen(session=OPEN, command=("sh",), **REPLICA)))
 
@@ -184,7 +184,7 @@ async def ask(whole: Whole, peer: Peer, request: str, *, past_the_gate: bool = F
             if past_the_gate:
                 answers.append(await whole.world.mesh.handle(peer.peer, name, payload))
             else:
-                answers.append(await peer.mesh.request(whole.node.base.identity.peer_id, name, payload, deadline_s=60))
+                answers.append(await peer.mesh.request(whole.node.local.identity.peer_id, name, payload, deadline_s=60))
         except VeilError:
             return
 

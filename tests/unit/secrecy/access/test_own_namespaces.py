@@ -20,10 +20,10 @@ def give_role(world, *, held):
 @pytest.mark.parametrize(("owner", "is_accepted"), [(OPERATOR, True), (ORGANISATION, True), (STRANGER, False)])
 async def test_allowed_owners_are_those_of_the_namespace(tmp_path, owner, is_accepted):
     async with whole_node(tmp_path, owners=(OPERATOR,)) as whole:
-        whole.node.work.hosting.accepts = lambda workload: True
+        whole.node.replicas.hosting.accepts = lambda workload: True
         give_role(whole.world, held=True)
         whole.world.transfer(owner)
-        assert whole.node.work.placement.local.traits.accepts(HELLO) == is_accepted
+        assert whole.node.replicas.placement.local.traits.accepts(HELLO) == is_accepted
 
 
 async def test_an_organisations_namespace_reaches_its_private_git_server(tmp_path):

@@ -64,7 +64,9 @@ async def test_a_request_also_needs_the_right_in_the_registry(whole: Whole, api:
     await api.create(a_binding("ada", "cluster-admin", namespace=""))
     creation = {"verb": "create", "group": "veil.dev", "resource": "workloads"}
     for right, code in ((Right.EDIT, 403), (Right.WRITE, 422)):
-        whole.world.write(lambda writer, right=right: writer.put_rights(SPACE, OWNER, whole.node.base.chain.operator, int(right)))
+        whole.world.write(
+            lambda writer, right=right: writer.put_rights(SPACE, OWNER, whole.node.local.chain.operator, int(right))
+        )
         assert await api.code("POST", WORKLOADS.path("default"), {"metadata": {"name": "empty"}}, user="ada") == code
         assert [await api.can(user, **creation, namespace="default") for user in ("ada", "")] == [code != 403] * 2
     assert not await api.can("", **creation, namespace="missing")
@@ -94,6 +96,6 @@ async def test_no_other_organisation_reads_a_binding(whole: Whole, api: Asker, t
 
 async def test_the_host_of_a_shell_logs_the_node_and_the_user_that_it_names(whole: Whole, tmp_path: Path) -> None:
     question = ForUser(user="oidc:ada", question=encode(ExecOpen(session=b"s" * 16, command=("sh",), **REPLICA)))
-    await whole.peers["home node"].mesh.request(whole.node.base.identity.peer_id, "exec-open/1", encode(question))
+    await whole.peers["home node"].mesh.request(whole.node.local.identity.peer_id, "exec-open/1", encode(question))
     line = json.loads((tmp_path / "access.log").read_text())
     assert (line["user"]["username"][:5], line["impersonatedUser"]["username"]) == ("node:", "oidc:ada")

@@ -103,7 +103,7 @@ async def test_guests_are_for_the_lender_s_machines_and_hours_for_both_sides(who
 
 
 async def test_tasks_need_a_home_node_whose_operator_may_write_workloads(whole: Whole) -> None:
-    slots, key = whole.node.work.hosting.slots, ReplicaKey(object_id("default", "pool"), Generation(1), 0)
+    slots, key = whole.node.replicas.hosting.slots, ReplicaKey(object_id("default", "pool"), Generation(1), 0)
     assert slots is not None
     for name, right, may in (("home node", Right.EDIT, False), ("home node", Right.WRITE, True), ("viewer", Right.ALL, False)):
         whole.grant(whole.peers[name], right)
@@ -124,20 +124,20 @@ async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:
     viewer, home, member = (whole.peers[name] for name in ("viewer", "home node", "committee member"))
     assert await told(whole, "viewer") > {Content.SEALED}
     whole.grant(viewer, Right.NONE)
-    whole.world.homes(whole.node.base.identity.peer_id)
+    whole.world.homes(whole.node.local.identity.peer_id)
     for name in ("viewer", "home node"):
         assert await told(whole, name) == set(), name
     whole.grant(home, Right.VIEW)
-    whole.world.homes(whole.node.base.identity.peer_id, home.peer)
+    whole.world.homes(whole.node.local.identity.peer_id, home.peer)
     for peer in (home, member):
         row = whole.node.state.projection.node(peer.peer)
         assert row is not None
         whole.leave(row)
     for name in ("home node", "committee member"):
         assert await told(whole, name, past_the_gate=True) <= {Content.PUBLISHED, Content.PUBLIC}, name
-    await whole.node.upkeep.membership.sync()
+    await whole.node.writers.membership.sync()
     with pytest.raises(MeshUnavailable):
-        await home.mesh.request(whole.node.base.identity.peer_id, "kept/1", b"")
+        await home.mesh.request(whole.node.local.identity.peer_id, "kept/1", b"")
 
 
 @pytest.mark.long(in_ci=True)

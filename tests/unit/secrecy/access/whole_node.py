@@ -42,8 +42,8 @@ from veil.model.wire.sealed import make_part, new_content_key
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.parts import cluster_state, listeners
 from veil.node.parts.assembly import NodeParts, make_parts
-from veil.node.parts.foundation import make_foundation
-from veil.node.parts.upkeep import make_channel
+from veil.node.parts.chain_writers import make_channel
+from veil.node.parts.local_resources import make_local_resources
 from veil.secrecy.access.table import Content, Party
 from veil.secrecy.placement.coordinator.notes import RoundSummary
 from veil.secrecy.placement.rules.ranking import shard_of
@@ -108,18 +108,18 @@ class Whole:
         one["winner"] = Peer(self, Party.MEMBER, Party.WINNER)
         one["winner of another replica"] = Peer(self, Party.MEMBER, Party.WINNER)
         self.grant(one["viewer"], Right.VIEW)
-        ranking, shard, others = self.node.work.placement.local.ranking, shard_of(HELLO), {peer.peer for peer in one.values()}
+        ranking, shard, others = self.node.replicas.placement.local.ranking, shard_of(HELLO), {peer.peer for peer in one.values()}
         spare: dict[PeerId, Peer] = {}
         while not others.isdisjoint(coordinators := ranking.coordinators(shard, ranking.term())):
             for peer in [Peer(self, Party.MEMBER, Party.COORDINATOR) for _ in range(10)]:
                 spare[peer.peer] = peer
         one["coordinator"] = next(spare[peer] for peer in coordinators if peer in spare)
         epoch: KeyEpoch = example(inspect.type_info(KeyEpoch), count(1))
-        committee = (one["committee member"].peer, self.node.base.identity.peer_id)
+        committee = (one["committee member"].peer, self.node.local.identity.peer_id)
         self.node.protocols.auditing._local = Mock(epoch=Mock(key_epoch=replace(epoch, epoch=1, committee=committee)))
-        await self.node.upkeep.membership.sync()
+        await self.node.writers.membership.sync()
         for peer in one.values():
-            peer.mesh.allow({self.node.base.identity.peer_id: ()})
+            peer.mesh.allow({self.node.local.identity.peer_id: ()})
             await peer.mesh.start()
 
     def grant(self, to: Peer, right: Right) -> None:
@@ -139,7 +139,7 @@ class Whole:
     async def fill(self) -> None:
         """After :meth:`join`."""
         world, node = self.world, self.node
-        own = node.base.identity.peer_id
+        own = node.local.identity.peer_id
         await world.namespace(own, self.peers["home node"].peer)
         world.transfer(OWNER)
         public = encode(Body(spec={"template": {"containers": [{"name": "main", "command": ["okapi-public!"]}]}}))
@@ -164,7 +164,7 @@ class Whole:
         self._report()
         self._store()
         meter = UsageMeter(LENT, own, b"okapi-hours".ljust(16), OWNER, "okapi-lending")
-        node.base.journal.usage.add(own, [UsageSpan(meter, 1000, 2000, Amounts(cpu=1))], 2000)
+        node.local.journal.usage.add(own, [UsageSpan(meter, 1000, 2000, Amounts(cpu=1))], 2000)
         node.state.store.put(a_guest("hello", "okapi-lending", "default"))
 
     def _report(self) -> None:
@@ -173,7 +173,7 @@ class Whole:
             InstanceStatus(phase="Running", ready=True, message="okapi-places"),
             ("winner", "winner of another replica"),
         )
-        for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.base.identity.peer_id)):
+        for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.local.identity.peer_id)):
             self.node.state.reports.report_held(admitted(bound(peer, replica)), status)
         noted = RoundSummary(
             round=ROUND,
@@ -186,12 +186,12 @@ class Whole:
             left_out=(),
             message="okapi-places",
         )
-        self.node.work.placement._core.coordinator.notes.keep(noted)
-        self.node.work.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
-        leaf = bound(self.node.base.identity.peer_id, 2)
+        self.node.replicas.placement._core.coordinator.notes.keep(noted)
+        self.node.replicas.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
+        leaf = bound(self.node.local.identity.peer_id, 2)
         transcript: Transcript = example(inspect.type_info(Transcript), count(1))
-        self.node.work.transcripts.keep_leaf(leaf_hash(leaf.leaf), leaf)
-        self.node.work.transcripts.keep(ROUND, "coordinator", replace(transcript, result=b"okapi-transcripts"))
+        self.node.replicas.transcripts.keep_leaf(leaf_hash(leaf.leaf), leaf)
+        self.node.replicas.transcripts.keep(ROUND, "coordinator", replace(transcript, result=b"okapi-transcripts"))
 
     def _store(self) -> None:
         store, metadata = self.node.state.store, {"namespace": "default", "name": "shop"}
@@ -207,7 +207,7 @@ class Whole:
             event = {"type": "Normal", "reason": "Told", "message": text, "count": 1, "source": {"component": "veil"}, **times}
             named = {**metadata, "name": f"shop.{number}"}
             store.put({"apiVersion": "v1", "kind": "Event", "metadata": named, "involvedObject": of, **event})
-        (own,) = [one for one in store.list("Node") if one["status"]["peerID"] == peer_id_text(self.node.base.identity.peer_id)]
+        (own,) = [one for one in store.list("Node") if one["status"]["peerID"] == peer_id_text(self.node.local.identity.peer_id)]
         trouble = {"type": "DiskFree", "status": "False", "reason": "DiskPressure", "message": "okapi-node"}
         store.put({**own, "status": {**own["status"], "conditions": [*own["status"]["conditions"], trouble]}})
 
@@ -273,9 +273,9 @@ async def whole_node(
     settings = NodeSettings(
         directory=directory, name="here", rpc_urls=("http://chain.invalid",), contract=NOBODY, runtime="process"
     )
-    base = make_foundation(dataclasses.replace(settings, **other_settings))
-    base.chain.cluster = world.chain.cluster
-    base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
+    local = make_local_resources(dataclasses.replace(settings, **other_settings))
+    local.chain.cluster = world.chain.cluster
+    local.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
     here = Binding(
         object_id=HELLO,
         generation=Generation(1),
@@ -288,22 +288,22 @@ async def whole_node(
         workload="hello",
         namespace="default",
     )
-    base.journal.bindings.put(here)
+    local.journal.bindings.put(here)
     with (
         patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: world.mesh),
         patch.object(listeners, "_pids", lambda *_: {}),
         patch.object(PlacementService, "_run_ticks", AsyncMock()),
     ):
-        node = make_parts(base)
+        node = make_parts(local)
         sessions = _Sessions()
         for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]
         node.protocols.use._meter = sessions  # type: ignore[assignment]
         node.protocols.use._disk = Mock(held_bytes=AsyncMock(return_value={}))
-        node.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
+        node.writers.membership._publish = AsyncMock()  # type: ignore[method-assign]
         world.projection, world.store, world.view = node.state.projection, node.state.store, node.state.view
-        await node.work.placement.start()
-        channel = make_channel(base, node.state, directory / "channel.db", NOBODY)
+        await node.replicas.placement.start()
+        channel = make_channel(local, node.state, directory / "channel.db", NOBODY)
     world.register(identity, name="here")
     await world.mesh.start()
     whole = kind(node, world)
@@ -312,13 +312,13 @@ async def whole_node(
     yield whole
     for part in (
         node.listeners.api,
-        node.work.placement,
+        node.replicas.placement,
         node.protocols.logs,
         node.protocols.execs,
         channel,
-        node.base.runtime,
-        node.base.chain,
+        node.local.runtime,
+        node.local.chain,
     ):
         await part.close()
-    for stored in (node.state.store, node.state.projection, node.base.journal):
+    for stored in (node.state.store, node.state.projection, node.local.journal):
         stored.close()

@@ -21,7 +21,7 @@ from veil.model.wire.codec import encode
 from veil.model.wire.objects import KINDS, DemandEnvelope, demand_id, encode_envelope, object_id
 from veil.model.wire.presence import Presence
 from veil.node.duties import Duties
-from veil.node.parts.later_parts import Duty
+from veil.node.parts.forward_references import Duty
 from veil.node.waking import woken_by_mesh
 
 FIRST = Identity(Secret(b"f" * 32))
@@ -34,13 +34,13 @@ async def whole(tmp_path: Path) -> AsyncIterator[Whole]:
         whole.world.transfer(OPERATOR)
         whole.world.register(FIRST, name="first")
         whole.world.homes(FIRST.peer_id, whole.world.identity.peer_id)
-        await whole.node.upkeep.membership.sync()
+        await whole.node.writers.membership.sync()
         yield whole
 
 
 async def acting_here(whole: Whole) -> dict[str, bool]:
     """Returns for each part whether it holds this node for the acting one."""
-    node, upkeep, workload = whole.node, whole.node.upkeep, a_workload()
+    node, writers, workload = whole.node, whole.node.writers, a_workload()
     capabilities: dict[type, Any] = {type(one): one for one in node.capabilities}
     gone = object_id("default", "gone")
     demand = DemandEnvelope(object_id=gone, epoch=1, resources=bytes(32), demand=bytes(32))
@@ -49,21 +49,21 @@ async def acting_here(whole: Whole) -> dict[str, bool]:
     assert hello is not None
     with (
         patch.object(sources, "_ask", AsyncMock()) as asked,
-        patch.object(upkeep.writer.copies, "complete", AsyncMock(return_value=True)) as copied,
-        patch.object(upkeep.resealing, "_store", Mock(find=Mock(return_value=None))) as supplied,
+        patch.object(writers.writer.copies, "complete", AsyncMock(return_value=True)) as copied,
+        patch.object(writers.resealing, "_store", Mock(find=Mock(return_value=None))) as supplied,
     ):
         await node.state.acting.sync()
         await sources.sync()
-        await upkeep.replication.sync()
-        await upkeep.resealing._supply_references(hello)
+        await writers.replication.sync()
+        await writers.resealing._supply_references(hello)
     return {
         "GitSources": not asked.called,
         "copies of contents": copied.called,
         "resealing": supplied.find.called,
-        "demands": upkeep.writer.demands._is_orphan(left_over),
-        "endings": upkeep.endings._acts(workload),
-        "replica counts": upkeep.replica_counts._acts(workload),
-        "places of claims": upkeep.claim_places._acts(workload),
+        "demands": writers.writer.demands._is_orphan(left_over),
+        "endings": writers.endings._acts(workload),
+        "replica counts": writers.replica_counts._acts(workload),
+        "places of claims": writers.claim_places._acts(workload),
         "autoscalers": capabilities[AutoscalingCapability]._statuses.acts("default"),
         "backups": capabilities[BackupCapability]._supervision._context.acts("default"),
         "certificates": capabilities[SitesCapability]._certificates._acts("default"),

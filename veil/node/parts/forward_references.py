@@ -1,4 +1,4 @@
-"""Resolves circular dependencies: a part reaches one that is made after it through :class:`LaterParts`, and in no other way."""
+"""Resolves circular dependencies: a part reaches a later one through :class:`ForwardReferences`, and in no other way."""
 
 import asyncio
 from collections.abc import Callable
@@ -40,7 +40,7 @@ class Duty(StrEnum):
     SERVICES = "services"
 
 
-class LaterParts:
+class ForwardReferences:
     """Hands calls on to later parts. Each attribute is set as soon as its part is made, before anything runs."""
 
     epochs: EpochKeeper

@@ -1,4 +1,4 @@
-"""The foundation holds what a node makes from its settings and its directory alone, before it has reached the chain."""
+"""The local resources are what a node makes from its settings and its directory alone, before it has reached the chain."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ from veil.node.runtimes import make_classes, make_runtime
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Foundation:
+class LocalResources:
     """Holds the node's keys, its journal, and its clients of the chain and the runtime, which are not started yet."""
 
     settings: NodeSettings
@@ -48,7 +48,7 @@ class Foundation:
     """Only a small member has this. It names the seats through which that member reads the members' chain."""
 
 
-def make_foundation(settings: NodeSettings) -> Foundation:
+def make_local_resources(settings: NodeSettings) -> LocalResources:
     """Checks keys and addresses before it writes anything into the node's directory. Raises ConfigInvalid."""
     directory = settings.directory
     identity = Identity.load(directory / "peer.key")
@@ -72,7 +72,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         unproven=directory / "unproven.jsonl",
     )
     chain.sender.limit_fees(settings.chain_fee_max_wei)
-    return Foundation(
+    return LocalResources(
         settings=settings,
         identity=identity,
         listen=listen,

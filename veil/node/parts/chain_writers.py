@@ -22,11 +22,11 @@ from veil.node.controllers import ControllersChild, has_work_for_controllers
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.home_images import home_images
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.later_parts import LaterParts
+from veil.node.parts.local_resources import LocalResources
+from veil.node.parts.placement_and_hosting import PlacementAndHosting
 from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
@@ -40,7 +40,7 @@ from veil.secrecy.objects.writer import ChainWriter, WriterLookups
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Upkeep:
+class ChainWriters:
     """Holds the writer of objects, and the reconcilers that use it."""
 
     channel: ChannelSwitch
@@ -58,48 +58,50 @@ class Upkeep:
     membership: Membership
 
 
-def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, later_parts: LaterParts) -> Upkeep:
+def make_chain_writers(
+    local: LocalResources, state: ClusterState, keys: KeyEpochs, replicas: PlacementAndHosting, forward: ForwardReferences
+) -> ChainWriters:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
-    settings = base.settings
-    directory = base.settings.directory
+    settings = local.settings
+    directory = local.settings.directory
     mesh = state.mesh
     projection = state.projection
     store = state.store
     acting = state.acting
     channel = ChannelSwitch(
         directory=directory,
-        chain=base.chain,
+        chain=local.chain,
         projection=projection,
-        make=partial(make_channel, base, state),
+        make=partial(make_channel, local, state),
         caught_up=lambda: state.follower.caught_up,
         reach_head=state.follower.reach_head,
     )
-    writer = _writer(base, state, keys, work, channel)
+    writer = _writer(local, state, keys, replicas, channel)
     claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh, acting=acting)
     replica_counts = ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply)
-    return Upkeep(
+    return ChainWriters(
         channel=channel,
         writer=writer,
         controllers=ControllersChild(
-            base.endpoint.controllers_socket,
+            local.endpoint.controllers_socket,
             directory / CONTROLLERS_LOG,
-            everybody=base.endpoint.socket,
-            operator=base.chain.operator,
+            everybody=local.endpoint.socket,
+            operator=local.chain.operator,
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
-            is_needed=partial(has_work_for_controllers, store, work.placement.coordinates, acting.acts_on)
-            if base.small
+            is_needed=partial(has_work_for_controllers, store, replicas.placement.coordinates, acting.acts_on)
+            if local.small
             else None,
         ),
         replication=Replication(
-            mesh=mesh, projection=projection, store=store, copies=writer.copies, acting=acting, clock=base.clock
+            mesh=mesh, projection=projection, store=store, copies=writer.copies, acting=acting, clock=local.clock
         ),
-        sweep=_sweep(base, state, work),
+        sweep=_sweep(local, state, replicas),
         resealing=Resealing(
             mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
         ),
         notes=NotesResealing(
-            peer=base.identity.peer_id,
+            peer=local.identity.peer_id,
             projection=projection,
             store=store,
             contents=state.contents,
@@ -108,7 +110,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         ),
         endings=Endings(
             store,
-            base.clock,
+            local.clock,
             acts=acting.acts_on,
             apply=writer.apply,
             delete=writer.delete,
@@ -126,18 +128,18 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         ),
         claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts, complete_view=channel.complete_view),
         replica_counts=replica_counts,
-        membership=_membership(base, state, keys, work, later_parts),
+        membership=_membership(local, state, keys, replicas, forward),
     )
 
 
-def _sweep(base: Foundation, state: ClusterState, work: Execution) -> ContentSweep:
+def _sweep(local: LocalResources, state: ClusterState, replicas: PlacementAndHosting) -> ContentSweep:
     context = SweepContext(
-        peer=base.identity.peer_id,
+        peer=local.identity.peer_id,
         stands=lambda: state.follower.standstill is not None,
-        finality=lambda: state.view.policy().finality or base.settings.finality,
-        audited=work.transcripts.demands,
+        finality=lambda: state.view.policy().finality or local.settings.finality,
+        audited=replicas.transcripts.demands,
     )
-    return ContentSweep(BlobStore(base.settings.directory / "blobs"), state.projection, base.clock, context)
+    return ContentSweep(BlobStore(local.settings.directory / "blobs"), state.projection, local.clock, context)
 
 
 async def _is_cronjob_gone(projection: Projection, channel: ChannelSwitch, namespace: str, name: str) -> bool:
@@ -147,38 +149,40 @@ async def _is_cronjob_gone(projection: Projection, channel: ChannelSwitch, names
     return projection.object(KINDS["CronJob"], projection.names.id_of("CronJob", namespace, name)) is None
 
 
-def make_channel(base: Foundation, state: ClusterState, path: Path, address: Address) -> Channel:
+def make_channel(local: LocalResources, state: ClusterState, path: Path, address: Address) -> Channel:
     """Opens the state channel whose contract is at ``address``, with its database at ``path``."""
     return Channel(
         path=path,
         chain=ChannelChain(
             address=address,
-            chain_id=base.chain.chain_id,
-            registry=base.chain,
-            contract=ChannelContract(base.chain, address),
-            signer=base.signer,
+            chain_id=local.chain.chain_id,
+            registry=local.chain,
+            contract=ChannelContract(local.chain, address),
+            signer=local.signer,
             standstill=lambda: state.follower.standstill,
         ),
         mesh=state.mesh,
         projection=state.projection,
-        clock=base.clock,
+        clock=local.clock,
     )
 
 
-def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, channel: ChannelSwitch) -> ChainWriter:
+def _writer(
+    local: LocalResources, state: ClusterState, keys: KeyEpochs, replicas: PlacementAndHosting, channel: ChannelSwitch
+) -> ChainWriter:
     async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         """Returns the digests of the template's images, by name.
 
         A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.host.agent.plan.builds`).
         """
         own = state.viewpoint.owns(object_id(namespace, ""))
-        loaded = home_images(base.settings.directory, state.viewpoint, namespace, template)
+        loaded = home_images(local.settings.directory, state.viewpoint, namespace, template)
         needs_login = confidential and not seals_by_default(state.projection.policy())
-        return loaded | await work.hosting.builds.of(template, contents, needs_login=needs_login, own=own, known=loaded)
+        return loaded | await replicas.hosting.builds.of(template, contents, needs_login=needs_login, own=own, known=loaded)
 
     return ChainWriter(
-        identity=base.identity,
-        chain=base.chain,
+        identity=local.identity,
+        chain=local.chain,
         mesh=state.mesh,
         projection=state.projection,
         store=state.store,
@@ -187,39 +191,41 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
             acting=state.acting,
             name_keys=state.name_keys,
             keys=lambda: sealing_keys(keys.epochs.parts),
-            concerned=work.placement.coordinators_of,
+            concerned=replicas.placement.coordinators_of,
             builds=builds_of,
             next_generation=channel.next_generation,
         ),
     )
 
 
-def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, later_parts: LaterParts) -> Membership:
+def _membership(
+    local: LocalResources, state: ClusterState, keys: KeyEpochs, replicas: PlacementAndHosting, forward: ForwardReferences
+) -> Membership:
     def applied_policy_digest() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
-        root = work.allowed_images.root
+        root = replicas.allowed_images.root
         return agreed_digest(state.projection.policy(), root) if root is not None else b""
 
-    settings = base.settings
+    settings = local.settings
     return Membership(
-        identity=base.identity,
-        chain=base.chain,
+        identity=local.identity,
+        chain=local.chain,
         mesh=state.mesh,
         projection=state.projection,
-        journal=base.journal,
+        journal=local.journal,
         claims=keys.claims,
         introduction=Introduction(
             name=settings.name,
             labels=dict(settings.labels),
-            offers=lambda: structs.replace(work.hosting.offers, small=base.small is not None),
+            offers=lambda: structs.replace(replicas.hosting.offers, small=local.small is not None),
             taints=dict(settings.taints),
             agreed=applied_policy_digest,
             abstains=lambda: keys.epochs.abstains,
-            stands_aside=lambda: later_parts.absence.stands_aside,
+            stands_aside=lambda: forward.absence.stands_aside,
         ),
         where=MeshAddresses(
             addresses=lambda: state.mesh.published,
-            bootstrap=base.bootstrap,
+            bootstrap=local.bootstrap,
             seats=lambda: state.light_client.seats if state.light_client else {},
             local=state.is_local,
         ),

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.local_resources import LocalResources
+from veil.node.parts.placement_and_hosting import PlacementAndHosting
 from veil.node.peers.callbacks import Calling
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
@@ -13,7 +13,7 @@ from veil.node.peers.uplinks import HomeUplinks
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Traffic:
+class ServiceRouting:
     """Holds the directory of Services, and the parts that find out which nodes can be dialled."""
 
     reachability: Reachability
@@ -22,17 +22,17 @@ class Traffic:
     uplinks: HomeUplinks
 
 
-def make_traffic(base: Foundation, state: ClusterState, work: Execution) -> Traffic:
+def make_service_routing(local: LocalResources, state: ClusterState, replicas: PlacementAndHosting) -> ServiceRouting:
     """Makes the parts."""
-    clock = base.clock
-    carrier = work.hosting.services
-    member = LocalMember(base.identity, base.chain.cluster, state.mesh, state.projection, clock)
+    clock = local.clock
+    carrier = replicas.hosting.services
+    member = LocalMember(local.identity, local.chain.cluster, state.mesh, state.projection, clock)
     reachability = Reachability(
         state.mesh, state.projection, clock, port=lambda: carrier.port if carrier is not None else 0, local=state.is_local
     )
-    return Traffic(
+    return ServiceRouting(
         reachability=reachability,
-        uplinks=HomeUplinks(member, state.reports.holders, reachability, carrier, base.settings.services_listen),
+        uplinks=HomeUplinks(member, state.reports.holders, reachability, carrier, local.settings.services_listen),
         calling=Calling(member, reachability=reachability, carrier=carrier),
         service_directory=ServiceDirectory(
             member,

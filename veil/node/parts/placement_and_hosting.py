@@ -18,10 +18,10 @@ from veil.node.free_room.exposure import Exposure, other_organisations
 from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
 from veil.node.instances.updated_objects import UpdatedObjects
 from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.foundation import Foundation
+from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.hosting import Hosting
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.later_parts import LaterParts
+from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
@@ -31,7 +31,7 @@ from veil.secrecy.placement.settings import PRESETS, for_small_member
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Execution:
+class PlacementAndHosting:
     """Holds placement, and what hosts the Instances that the node wins."""
 
     transcripts: Transcripts
@@ -43,60 +43,62 @@ class Execution:
     updated_objects: UpdatedObjects
 
 
-def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, later_parts: LaterParts) -> Execution:
+def make_placement_and_hosting(
+    local: LocalResources, state: ClusterState, keys: KeyEpochs, forward: ForwardReferences
+) -> PlacementAndHosting:
     """Makes the parts from the operator's settings."""
     transcripts = Transcripts(
-        base.settings.directory / "transcripts", base.clock, retention_s=lambda: state.view.policy().transcript_retention_s
+        local.settings.directory / "transcripts", local.clock, retention_s=lambda: state.view.policy().transcript_retention_s
     )
-    allowed_images = AllowedImages(state.projection, state.mesh, _signed_images(base, state))
-    hosting = _hosting(base, state, allowed_images, later_parts)
+    allowed_images = AllowedImages(state.projection, state.mesh, _signed_images(local, state))
+    hosting = _hosting(local, state, allowed_images, forward)
     reserve = load_reserve(
-        base.settings.directory, base.identity.seed, base.settings.secret_reserve_percent, hosting.capacity.total
+        local.settings.directory, local.identity.seed, local.settings.secret_reserve_percent, hosting.capacity.total
     )
-    strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
-    exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers, lambda: base.lending.share is not None)
-    placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
-    placement.local.has_ledgers = lambda: later_parts.channel.has_ledgers and not later_parts.absence.has_slept
+    strangers = partial(other_organisations, state.view, state.projection, local.identity.peer_id)
+    exposure = Exposure(local.journal.counters, local.clock, reserve.percent, strangers, lambda: local.lending.share is not None)
+    placement = _placement(local, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
+    placement.local.has_ledgers = lambda: forward.channel.has_ledgers and not forward.absence.has_slept
     draining = Draining(
         placement,
         name=state.viewpoint.name,
         status=state.viewpoint.status,
-        clock=base.clock,
+        clock=local.clock,
         steering=state.viewpoint.steering,
         astray=state.viewpoint.has_data_elsewhere,
         given_up=hosting.given_up,
-        withdraw=lambda: ask_to_withdraw(base.settings.directory, base.clock.now_s()),
-        validates=partial(may_validate, base.settings.directory),
+        withdraw=lambda: ask_to_withdraw(local.settings.directory, local.clock.now_s()),
+        validates=partial(may_validate, local.settings.directory),
         guests=state.guests,
     )
-    return Execution(
+    return PlacementAndHosting(
         transcripts=transcripts,
         placement=placement,
         allowed_images=allowed_images,
         hosting=hosting,
         draining=draining,
         exposure=exposure,
-        updated_objects=UpdatedObjects(base.settings.directory, base.identity, state.projection, base.clock),
+        updated_objects=UpdatedObjects(local.settings.directory, local.identity, state.projection, local.clock),
     )
 
 
-def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
+def _signed_images(local: LocalResources, state: ClusterState) -> SignedImages:
     """Makes the check of image signatures. Raises ConfigInvalid for a signer of the settings that cannot be read."""
-    settings = base.settings
-    verifier = SignatureVerifier(settings.directory / "verified-images", registries_of(settings), base.clock)
-    return SignedImages(state.projection, state.mesh, base.clock, verifier, own=tuple(map(read_signer, settings.image_signers)))
+    settings = local.settings
+    verifier = SignatureVerifier(settings.directory / "verified-images", registries_of(settings), local.clock)
+    return SignedImages(state.projection, state.mesh, local.clock, verifier, own=tuple(map(read_signer, settings.image_signers)))
 
 
-def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, later_parts: LaterParts) -> Hosting:
-    if isinstance(base.runtime, KubernetesNamespace):
+def _hosting(local: LocalResources, state: ClusterState, images: AllowedImages, forward: ForwardReferences) -> Hosting:
+    if isinstance(local.runtime, KubernetesNamespace):
         from veil.features.kubernetes_member.hosting import PodHosting  # its 50 modules would weigh on every machine's node
 
-        return PodHosting(base, base.runtime, state, images, later_parts)
-    return MachineHosting(base, base.runtime, state, images, later_parts)
+        return PodHosting(local, local.runtime, state, images, forward)
+    return MachineHosting(local, local.runtime, state, images, forward)
 
 
 def _placement(
-    base: Foundation,
+    local: LocalResources,
     state: ClusterState,
     keys: KeyEpochs,
     hosting: Hosting,
@@ -106,9 +108,9 @@ def _placement(
     reserve: SecretReserve,
     exposure: Exposure,
 ) -> PlacementService:
-    settings = base.settings
-    preset = PRESETS[base.settings.preset]
-    allowed_owners = _allowed_owners(base)
+    settings = local.settings
+    preset = PRESETS[local.settings.preset]
+    allowed_owners = _allowed_owners(local)
 
     def accepts(workload: ObjectId) -> bool:
         if allowed_owners and allowed_owners.isdisjoint(state.view.access.confirmed_owners(namespace_of(workload))):
@@ -119,7 +121,7 @@ def _placement(
         return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
 
     def count_round(workload: ObjectId) -> None:
-        if base.lending.share is None:
+        if local.lending.share is None:
             exposure.count_round(workload, with_reserve=reserve_for(workload) is not None)
 
     def borrower(workload: ObjectId) -> str | None:
@@ -129,12 +131,12 @@ def _placement(
 
     return PlacementService(
         node=Participant(
-            identity=base.identity,
-            cluster=base.chain.cluster,
+            identity=local.identity,
+            cluster=local.chain.cluster,
             view=state.view,
-            clock=base.clock,
-            random=base.random,
-            settings=replace(for_small_member(preset) if base.small else preset, finality=settings.finality),
+            clock=local.clock,
+            random=local.random,
+            settings=replace(for_small_member(preset) if local.small else preset, finality=settings.finality),
             next_epoch=lambda: keys.epochs.next_parts,
             has_read_chain=lambda: state.follower.caught_up,
             chain_is_live=lambda: state.follower.is_live,
@@ -148,7 +150,7 @@ def _placement(
                 gives=hosting.gives,
                 has_gpus=hosting.has_gpus,
                 refuses=hosting.refuses,
-                overhead_bytes=base.classes.overhead_bytes,
+                overhead_bytes=local.classes.overhead_bytes,
                 share=hosting.lent,
                 borrower=borrower,
                 quota_of=state.guests.quota,
@@ -158,15 +160,15 @@ def _placement(
                 answered=count_round,
             ),
         ),
-        storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),
+        storage=PlacementStorage(journal=local.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),
         mesh=state.mesh,
-        chain=base.chain,
+        chain=local.chain,
         capacity=hosting.capacity,
         reports=state.reports,
     )
 
 
-def _allowed_owners(base: Foundation) -> frozenset[str]:
+def _allowed_owners(local: LocalResources) -> frozenset[str]:
     """Returns the accounts that the settings name, with the operator's own if they name any."""
-    named = {str(to_checksum_address(account)) for account in base.settings.owners}
-    return frozenset(named | {base.chain.operator} if named else ())
+    named = {str(to_checksum_address(account)) for account in local.settings.owners}
+    return frozenset(named | {local.chain.operator} if named else ())
