@@ -68,7 +68,6 @@ FREE = {
     "CheatEvidence.finding": PEOPLE,
     "CircuitInfo.name": COMPARED,
     "ContainerFigures.name": COMPARED,
-    "ContainerUse.container": COMPARED,
     "Decline.reason": PEOPLE,
     "HostedGuest.containers": PEOPLE,
     "HostedGuest.init_containers": PEOPLE,

@@ -27,7 +27,14 @@ CORRECTED: Entries = {
     },
 }
 
+WITHDRAWN = {
+    # Only nodes before 0.9.0 need these. A node of 0.9.0 tries one only after the newer form has failed, which it repeats anyway.
+    *(Name("wire", "protocol", name) for name in ("renew/1", "renewals/1", "services/2", "use/1")),
+}
+"""What only nodes send to each other may go once the release before this one does not need it."""
+
 
 def promised(released: dict[Name, Released]) -> dict[Name, Released]:
-    """What was released, with the corrections."""
-    return {name: entry._replace(facts=entry.facts | CORRECTED.get(name, {})) for name, entry in released.items()}
+    """What was released and not withdrawn, with the corrections."""
+    kept = {name: entry for name, entry in released.items() if name not in WITHDRAWN}
+    return {name: entry._replace(facts=entry.facts | CORRECTED.get(name, {})) for name, entry in kept.items()}

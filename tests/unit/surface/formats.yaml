@@ -6,8 +6,8 @@
 #   A node keeps fields that it does not know, and refuses a message with an unknown field whose name begins with "!".
 # - Any other message gets a new tag whenever its fields change: veil/open.3 after veil/open.2. The old type stays, and is read
 #   wherever the new one is.
-# - A request between nodes gets a new name with a new form: renew/2 beside renew/1. A node keeps serving the old name, and uses
-#   it with nodes that lack the new one.
+# - A request between nodes gets a new name with a new form: use/3 beside use/2. A node keeps serving the old name, and uses it
+#   with nodes that lack the new one, until no node of the release before needs it. corrected.py then lists it as withdrawn.
 # - What all nodes read, on the chain or as contents, is written in the old form while a member may run the old version. Nodes
 #   write envelope.4, resources.1, node-info.3 and cluster-policy.2 to .7 until the policy's least version is 0.4.0. These forms
 #   carry newer facts as labels, selectors and containers. A node info.4 that is published too early counts for no node,
@@ -359,8 +359,6 @@ messages:
     veil/channel-ledger-question.1: "e95d518"
     veil/channel-ledger-answer.1: "e95d518"
     veil/use-question.1: "f098f8e"
-    veil/container-use.1: "f098f8e"
-    veil/use-answer.1: "f098f8e"
     veil/post-question.1: "0.7.0"
     veil/post-piece.1: "0.7.0"
     veil/words-question.1: "d63b80b"

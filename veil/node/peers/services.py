@@ -27,7 +27,7 @@ from veil.model.manifest.network.node_ports import OPENS
 from veil.model.manifest.network.services import node_ports_of, opens_unlisted
 from veil.model.store.names import find_public
 from veil.model.store.objects import ObjectStore, WatchEvent
-from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.codec import decode, encode
 from veil.model.wire.network_policies import CLOSED
 from veil.model.wire.objects import KINDS, namespace_id
 from veil.model.wire.peers.patches import patched
@@ -35,7 +35,6 @@ from veil.model.wire.peers.services import (
     PADDED_BYTES,
     SMALL_PADDED_BYTES,
     NamedService,
-    PreparedAnswer,
     ServicesAnswer,
     ServicesPatch,
     ServicesQuestion,
@@ -55,11 +54,7 @@ from veil.secrecy.access.table import Party
 log = logging.getLogger(__name__)
 
 SERVICES = "services/3"
-WHOLE_SERVICES = "services/2"
-"""This request is answered with all names or none, and never with a patch. Nodes of 0.7.0 know only this request."""
 
-NOTHING = PreparedAnswer(None, (), None).encoded(None)
-"""The whole answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
 """How often home nodes are asked. Winners renew their leases there at the same rate."""
@@ -84,8 +79,6 @@ class _HomeAnswer:
     ticket: Signed | None
     policies: bytes
     """NamespacePolicies; empty for none."""
-    digest: bytes = b""
-    """The digest of the whole answer as it came; empty if it came as a patch."""
     shared: bytes = b""
     """The part of the answer that all nodes get alike, to which the next patch refers; empty if no patch came."""
     shared_digest: bytes = b""
@@ -148,7 +141,6 @@ class ServiceDirectory:
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(namespace_id(name))
         member.mesh.serve(SERVICES, self._serve)
-        member.mesh.serve(WHOLE_SERVICES, self._serve_whole)
 
     def _on_store_event(self, event: WatchEvent) -> None:
         namespace, name = _full_name(event.object)
@@ -337,31 +329,29 @@ class ServiceDirectory:
                 continue
             if home_answer is not None:
                 self._answers[name] = home_answer
-            if home_answer is not None or (before is not None and before.digest):
                 return True
         return False
 
     async def _fetch(self, home: PeerId, namespace: NamespaceId, before: _HomeAnswer | None) -> _HomeAnswer | None:
         """Returns what ``home`` answers, or None if it has nothing to add. Raises VeilError.
 
-        The node asks for the whole answer if it gets no patch that fits. Both requests share one deadline, so that a silent
-        home node does not hold up the next for longer.
+        The node asks for everything if it gets no patch that fits. Both requests share one deadline, so that a silent home node
+        does not hold up the next for longer.
         """
         until_s = self._clock.monotonic_s() + ASK_DEADLINE_S
         try:
-            return await self._fetch_patch(home, namespace, before)
+            return await self._fetch_patch(home, namespace, before, ASK_DEADLINE_S)
         except VeilError as error:
             if (left_s := until_s - self._clock.monotonic_s()) <= 0:
                 raise
             log.debug("asking %s for all names of a namespace: %s", peer_id_text(home)[-8:], error.message)
-        question = encode(ServicesQuestion(namespace=namespace, known=before.digest if before else b""))
-        raw = await self._mesh.request(home, WHOLE_SERVICES, question, deadline_s=left_s)
-        answer = decode(raw, ServicesAnswer)
-        return None if answer.services is None else replace(_HomeAnswer.from_message(answer, answer.ticket), digest=sha256(raw))
+        return await self._fetch_patch(home, namespace, None, left_s)
 
-    async def _fetch_patch(self, home: PeerId, namespace: NamespaceId, before: _HomeAnswer | None) -> _HomeAnswer | None:
+    async def _fetch_patch(
+        self, home: PeerId, namespace: NamespaceId, before: _HomeAnswer | None, deadline_s: float
+    ) -> _HomeAnswer | None:
         question = encode(ServicesQuestion(namespace=namespace, known=before.shared_digest if before else b""))
-        answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S), ServicesPatch)
+        answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=deadline_s), ServicesPatch)
         if answer.patch is None:
             return None
         numbers = set(answer.blocks)
@@ -457,7 +447,7 @@ class ServiceDirectory:
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)
-        if not self._may_read(SERVICES, sender, question.namespace):
+        if not self._may_read(sender, question.namespace):
             return encoded_patch(None, None)
         namespace = question.namespace
         numbers = self._projection.address_blocks()
@@ -466,15 +456,7 @@ class ServiceDirectory:
         padded_bytes = SMALL_PADDED_BYTES if node is not None and node.is_small else PADDED_BYTES
         return encoded_patch(self._names.patch(namespace, question.known), self._ticket(namespace, sender), blocks, padded_bytes)
 
-    async def _serve_whole(self, sender: PeerId, payload: bytes) -> bytes:
-        question = decode(payload, ServicesQuestion)
-        if not self._may_read(WHOLE_SERVICES, sender, question.namespace):
-            return NOTHING
-        answer = self._names.answer(question.namespace)
-        ticket = self._ticket(question.namespace, sender)
-        return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
-
-    def _may_read(self, request: str, sender: PeerId, namespace: NamespaceId) -> bool:
+    def _may_read(self, sender: PeerId, namespace: NamespaceId) -> bool:
         """True if ``sender`` may read the namespace's service names. Raises Forbidden.
 
         A node that has just begun to run an Instance may read them only once it has renewed its lease here.
@@ -485,7 +467,7 @@ class ServiceDirectory:
             return False
         return bool(
             self._access.readable_contents(
-                request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []
+                SERVICES, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []
             )
         )
 

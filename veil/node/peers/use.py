@@ -1,6 +1,6 @@
 """Home nodes ask the winners how many resources the Instances of their namespaces use.
 
-No answer contains a node's size or its free room. Nodes of earlier releases report only processors and memory.
+No answer contains a node's size or its free room.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.cluster.mesh.ports import Mesh
-from veil.errors import MeshUnavailable, NotFound, VeilError
+from veil.errors import NotFound, VeilError
 from veil.host.agent.machine.disk_scans import DiskScans
 from veil.host.agent.machine.use import Used
 from veil.host.agent.ports import UseMeter
@@ -20,10 +20,8 @@ from veil.model.wire.peers.use import (
     CONTAINERS_MAX,
     OBJECTS_MAX,
     ContainerFigures,
-    ContainerUse,
     InstancesUse,
     InstanceUse,
-    UseAnswer,
     UseQuestion,
 )
 from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
@@ -32,7 +30,6 @@ from veil.secrecy.access.access import Access
 log = logging.getLogger(__name__)
 
 USE = "use/2"
-EARLIER_USE = "use/1"
 DEADLINE_S = 5.0
 
 
@@ -46,7 +43,6 @@ class MeshUse:
         self._meter = measuring
         self._disk = disk
         mesh.serve(USE, self._serve)
-        mesh.serve(EARLIER_USE, self._serve_earlier)
 
     def is_own(self, instance: Obj) -> bool:
         """True if the Instance's namespace belongs to this node's operator."""
@@ -79,28 +75,20 @@ class MeshUse:
         try:
             if peer == self._identity.peer_id:
                 return await self._measure(wanted)
-            try:
-                return decode(await self._mesh.request(peer, USE, question, deadline_s=DEADLINE_S), InstancesUse).instances
-            except MeshUnavailable:
-                answer = await self._mesh.request(peer, EARLIER_USE, question, deadline_s=DEADLINE_S)
-                return _by_instance(decode(answer, UseAnswer).containers)
+            return decode(await self._mesh.request(peer, USE, question, deadline_s=DEADLINE_S), InstancesUse).instances
         except VeilError as error:
             log.info("%s does not report the resource use of its instances: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(InstancesUse(instances=tuple(await self._measure(self._readable_workloads(USE, peer, payload)))))
+        return encode(InstancesUse(instances=tuple(await self._measure(self._readable_workloads(peer, payload)))))
 
-    async def _serve_earlier(self, peer: PeerId, payload: bytes) -> bytes:
-        uses = await self._meter.used(self._readable_workloads(EARLIER_USE, peer, payload))
-        return encode(UseAnswer(containers=tuple(map(_to_earlier_format, uses[:CONTAINERS_MAX]))))
-
-    def _readable_workloads(self, request: str, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
+    def _readable_workloads(self, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
         if self._access.are_siblings(self._identity.peer_id, peer):
             return frozenset(asked)
         return frozenset(
-            workload_id for workload_id in asked if self._access.readable_contents(request, peer, namespace_of(workload_id))
+            workload_id for workload_id in asked if self._access.readable_contents(USE, peer, namespace_of(workload_id))
         )
 
     async def _measure(self, objects: Collection[ObjectId]) -> list[InstanceUse]:
@@ -123,23 +111,3 @@ def _instance(key: ReplicaKey, containers: Iterable[ContainerFigures], disk_byte
 
 def _figures(use: Used) -> ContainerFigures:
     return ContainerFigures(name=use.container, cpu_milli=use.cpu_milli, cpu_ms=use.cpu_ms, memory_bytes=use.memory_bytes)
-
-
-def _to_earlier_format(use: Used) -> ContainerUse:
-    return ContainerUse(
-        object_id=use.key.object_id,
-        generation=use.key.generation,
-        replica=use.key.replica,
-        container=use.container,
-        cpu_milli=use.cpu_milli,
-        memory_bytes=use.memory_bytes,
-    )
-
-
-def _by_instance(uses: Iterable[ContainerUse]) -> list[InstanceUse]:
-    by_key: dict[ReplicaKey, list[ContainerFigures]] = {}
-    for use in uses:
-        key = ReplicaKey(ObjectId(use.object_id), Generation(use.generation), use.replica)
-        figures = ContainerFigures(name=use.container, cpu_milli=use.cpu_milli, cpu_ms=0, memory_bytes=use.memory_bytes)
-        by_key.setdefault(key, []).append(figures)
-    return [_instance(key, containers, None) for key, containers in by_key.items()]

@@ -268,11 +268,6 @@ class Core:
         acks, effects = self.receive_status(sender, self._as_records(sender, renewals))
         return [ack.reply for ack in acks if ack.reply is not None], effects
 
-    def receive_renewal(self, sender: PeerId, payload: bytes) -> tuple[RenewReply, Effects]:
-        """Answers one signed renewal of a node before 0.9.0."""
-        (reply,), effects = self.receive_renewals(sender, [decode(payload, Signed)])
-        return reply, effects
-
     def _as_records(self, sender: PeerId, renewals: Iterable[Signed]) -> list[StatusRecord]:
         return [StatusRecord(number=0, report=self.leases.open_renewal(sender, signed)) for signed in renewals]
 

@@ -12,6 +12,7 @@ from veil.host.services.tickets import CLOCKS_S, STEP_S, TICKET_S, check, issue_
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.network_policies import CLOSED, EncodedPolicies
 from veil.model.wire.objects import object_id
+from veil.model.wire.peers.patches import Patch, PatchStep
 from veil.model.wire.peers.services import (
     OPEN_MAX_BYTES,
     NamedService,
@@ -19,7 +20,9 @@ from veil.model.wire.peers.services import (
     ReadyReplica,
     ServiceOpen,
     ServicesAnswer,
+    ServicesPatch,
     ServiceWorkload,
+    encoded_patch,
 )
 from veil.model.wire.signed import Signed, sign
 
@@ -91,10 +94,11 @@ def test_an_answers_size_tells_little(count: int) -> None:
     behind = ServiceWorkload(name="db", targets=(5432,), udp_targets=(), ready=ready)
     services = (NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=(behind,)),)
     ticket = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
-    answer = ServicesAnswer(services=services, policies=None, ticket=ticket)
-    data = PreparedAnswer(services, [*map(encode, services)], None).encoded(ticket)
+    prepared = PreparedAnswer(services, [*map(encode, services)], None)
+    patch = Patch(digest=prepared.shared_digest, steps=(PatchStep(start=0, end=0, added=b"".join(prepared.shared_pieces)),))
+    data = encoded_patch(patch, ticket)
     assert len(data) % 1024 == 0
-    assert structs.replace(decode(data, ServicesAnswer), padding=b"") == answer
+    assert structs.replace(decode(data, ServicesPatch), padding=b"") == ServicesPatch(patch=patch, ticket=ticket)
 
 
 @pytest.mark.parametrize("count", [0, 23, 24, 255, 256])
@@ -102,7 +106,6 @@ def test_a_prepared_answer_has_the_canonical_bytes_and_their_digest(count: int) 
     """CBOR writes these lengths of an array in three ways."""
     one = NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=())
     prepared = PreparedAnswer([one] * count, [encode(one)] * count, EncodedPolicies((), tuple(map(encode, CLOSED.policies))))
-    ticket = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
-    answer = decode(prepared.encoded(ticket), ServicesAnswer)
-    assert (answer.services, answer.policies, answer.ticket) == ((one,) * count, CLOSED, ticket)
-    assert prepared.digest(ticket) == sha256(encode(answer))
+    answer = decode(b"".join(prepared.shared_pieces), ServicesAnswer)
+    assert (answer.services, answer.policies, answer.ticket) == ((one,) * count, CLOSED, None)
+    assert prepared.shared_digest == sha256(encode(answer))

@@ -17,12 +17,13 @@ from veil.errors import MeshUnavailable
 from veil.host.services.pod_addresses import block_at
 from veil.host.services.tickets import STEP_S
 from veil.model.wire.codec import decode, encode
+from veil.model.wire.peers.patches import patched
 from veil.model.wire.peers.services import PADDED_BYTES, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.policy import NEW_CLUSTER, write_policy
 from veil.node.peers.names import LISTED_S, KnownNames
 from veil.node.peers.reachability import ASK_DEADLINE_S
-from veil.node.peers.services import SERVICES, WHOLE_SERVICES
+from veil.node.peers.services import SERVICES
 
 pytestmark = pytest.mark.looptime
 
@@ -44,16 +45,15 @@ class Asking:
         scene.far._carrier.tell([WEB])
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
-        if protocol not in (SERVICES, WHOLE_SERVICES):
+        if protocol != SERVICES:
             return await self._request(peer, protocol, payload, deadline_s=deadline_s)
-        if (self.fault, protocol) == ("old home", SERVICES):
-            raise MeshUnavailable(f"the node does not serve {protocol}")
         raw = await self._request(peer, protocol, payload, deadline_s=deadline_s)
         self._answers.append((protocol, len(raw)))
         if self.fault == "lost":
             await asyncio.sleep(deadline_s)
             raise MeshUnavailable("no answer in time")
-        if (self.fault, protocol) == ("wrong", SERVICES) and (answer := decode(raw, ServicesPatch)).patch is not None:
+        if self.fault == "wrong" and (answer := decode(raw, ServicesPatch)).patch is not None:
+            self.fault = ""
             return encoded_patch(structs.replace(answer.patch, steps=()), answer.ticket)
         return raw
 
@@ -64,11 +64,12 @@ class Asking:
         return self._answers
 
     async def check(self) -> None:
-        """Compares what the node has with the answer that a node of 0.7.0 gets."""
+        """Compares what the node has with the answer to a node that has nothing."""
         question = encode(ServicesQuestion(namespace=SPACE))
-        whole = decode(await self._request(self.scene.world.identity.peer_id, WHOLE_SERVICES, question), ServicesAnswer)
+        answer = decode(await self._request(self.scene.world.identity.peer_id, SERVICES, question), ServicesPatch)
+        whole = decode(patched(b"", answer.patch), ServicesAnswer)
         heard, policies = self.scene.far._answers["default"], encode(whole.policies) if whole.policies else b""
-        assert (heard.services, heard.policies, heard.ticket) == (whole.services, policies, whole.ticket)
+        assert (heard.services, heard.policies, heard.ticket) == (whole.services, policies, answer.ticket)
 
 
 @pytest.fixture
@@ -105,7 +106,7 @@ async def test_the_patched_answer_is_the_whole_one_whatever_happened_before(aski
     for _ in range(40):
         for _ in range(dice.randrange(4)):
             await change(asking.scene, dice)
-        answers = await asking.ask(fault := dice.choice(["", "", "", "", "lost", "wrong", "old home"]))
+        answers = await asking.ask(fault := dice.choice(["", "", "", "", "lost", "wrong"]))
         assert all(size % PADDED_BYTES == 0 for _, size in answers)
         assert fault or [request for request, _ in answers] == [SERVICES], "a patch fits without the whole answer's help"
         if fault != "lost":
@@ -154,7 +155,7 @@ async def test_names_and_conditions_that_follow_each_change_are_those_of_a_fresh
         assert dict(scene.home._tables["default"].peers) == dict(fresh._tables["default"].peers)
         assert kept.addresses.keys() >= rebuilt.addresses.keys()
         assert {name.split("/")[1] for name in kept.addresses} == {one.name for one in kept.services}
-        assert scene.home._names.answer(SPACE).encoded(None) == fresh._names.answer(SPACE).encoded(None), f"seed {SEED + seed}"
+        assert scene.home._names.answer(SPACE).shared_pieces == fresh._names.answer(SPACE).shared_pieces, f"seed {SEED + seed}"
         assert world.store.resource_version == version, f"seed {SEED + seed}: a condition was outdated"
 
 
@@ -180,14 +181,6 @@ async def test_a_small_member_gets_little_padding(asking: Asking, monkeypatch: p
     await asking.ask()
     ((_, size),) = await asking.ask()
     assert size < PADDED_BYTES / 2
-    await asking.check()
-
-
-async def test_a_home_node_of_the_last_release_sends_its_answer_once(asking: Asking) -> None:
-    for number in range(50):
-        asking.scene.put("Service", f"web-{number}", SELECTING)
-    (first,), (second,) = await asking.ask("old home"), await asking.ask("old home")
-    assert first[1] > second[1] == 2 * PADDED_BYTES
     await asking.check()
 
 

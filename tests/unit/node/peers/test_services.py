@@ -5,22 +5,21 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node.peers.names_scene import GROUP, SPACE, WEB, Scene
+from tests.unit.node.peers.names_scene import GROUP, WEB, Scene
 from tests.unit.node.world import HELLO, OPERATOR
 from veil.base.types import Address
 from veil.cluster.mesh.ports import PeerState
-from veil.errors import MeshUnavailable
 from veil.host.services.policies import policies_of
 from veil.host.services.state import DIALS_OUT
 from veil.host.services.supervisor import CarrierSupervisor
-from veil.model.wire.codec import decode, encode, sha256
+from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import Envelope, object_id
-from veil.model.wire.peers.services import ServicesAnswer, ServicesQuestion, ServiceTicket
+from veil.model.wire.peers.services import ServiceTicket
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.policy import DAY_S
 from veil.model.wire.signed import Signed
 from veil.node.peers.names import LISTED_S
-from veil.node.peers.services import OPENED_S, TRIES_MAX, WHOLE_SERVICES
+from veil.node.peers.services import OPENED_S, TRIES_MAX
 
 pytestmark = pytest.mark.looptime
 
@@ -265,18 +264,3 @@ async def test_a_home_node_knows_without_asking(scene: Scene) -> None:
     scene.home._carrier.tell([])
     await scene.home.sync()
     assert scene.state("home").services == ()
-
-
-async def test_who_runs_nothing_there_is_told_nothing(scene: Scene) -> None:
-    """Nor is who asks a node that is no home; what the asker has already is not sent again."""
-    world, question = scene.world, encode(ServicesQuestion(namespace=SPACE))
-    answer = await world.far.request(world.identity.peer_id, WHOLE_SERVICES, question)
-    known = ServicesQuestion(namespace=SPACE, known=sha256(answer))
-    again = await world.far.request(world.identity.peer_id, WHOLE_SERVICES, encode(known))
-    assert decode(again, ServicesAnswer).services is None
-    assert (len(answer) % 1024, len(again) % 1024) == (0, 0)
-    scene.ready(0, world.identity.peer_id)
-    nothing = decode(await world.far.request(world.identity.peer_id, WHOLE_SERVICES, question), ServicesAnswer)
-    assert (nothing.services, nothing.ticket) == (None, None)
-    with pytest.raises(MeshUnavailable):
-        await world.mesh.request(world.other.peer_id, WHOLE_SERVICES, question)

@@ -10,8 +10,8 @@ from veil.base.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, Syste
 from veil.host.agent.machine.disk_scans import DiskScans
 from veil.host.agent.machine.use import Used
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.use import InstancesUse, UseAnswer, UseQuestion
-from veil.node.peers.use import EARLIER_USE, USE, MeshUse
+from veil.model.wire.peers.use import InstancesUse, UseQuestion
+from veil.node.peers.use import USE, MeshUse
 
 pytestmark = pytest.mark.looptime
 
@@ -62,19 +62,6 @@ async def test_a_home_node_asks_each_winner_for_its_own(world: World) -> None:
     }
 
 
-async def test_nodes_of_earlier_releases_say_less_and_are_told_less(world: World) -> None:
-    home = source(world, world.identity, 1)
-    source(world, world.other, 2)
-    mesh = world.network.mesh(world.other.peer_id)
-    mesh.serve(USE, lambda peer, payload: mesh.request(world.other.peer_id, "unserved", payload))
-    (use,) = (await home.used([instance(2, world.other.peer_id)])).values()
-    assert ([(one.name, one.cpu_milli, one.cpu_ms) for one in use.containers], use.disk_bytes) == ([("main", 2, 0)], None)
-    await world.namespace(world.identity.peer_id, world.other.peer_id)
-    question = encode(UseQuestion(objects=(HELLO,)))
-    answer = decode(await mesh.request(world.identity.peer_id, EARLIER_USE, question), UseAnswer)
-    assert [one.cpu_milli for one in answer.containers] == [1]
-
-
 async def test_a_winner_that_is_away_keeps_the_others_from_nothing(world: World) -> None:
     home = source(world, world.identity, 1)
     source(world, world.other, 2)
@@ -88,7 +75,6 @@ async def test_who_may_not_read_a_workload_is_told_nothing_of_it(world: World) -
     question = encode(UseQuestion(objects=(HELLO,)))
     asker = world.network.mesh(world.other.peer_id)
     assert decode(await asker.request(world.identity.peer_id, USE, question), InstancesUse).instances == ()
-    assert decode(await asker.request(world.identity.peer_id, EARLIER_USE, question), UseAnswer).containers == ()
 
 
 async def test_own_instances_are_those_of_the_operators_namespaces(world: World) -> None:

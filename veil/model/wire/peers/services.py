@@ -4,15 +4,14 @@ A node that runs an Instance of a namespace asks a home node what else there is 
 run it with a ServiceOpen, or for a Pod's address with an AddressOpen. A ServiceTicket from a home node proves that it may.
 """
 
-import hashlib
 from collections.abc import Collection
 from ipaddress import ip_address
 from typing import Annotated
 
 from msgspec import Meta
 
-from veil.base.types import Digest, NamespaceId, namespace_of
-from veil.model.wire.codec import MESSAGE_MAX_BYTES, Message, canonical, encode
+from veil.base.types import NamespaceId, namespace_of
+from veil.model.wire.codec import MESSAGE_MAX_BYTES, Message, canonical, encode, sha256
 from veil.model.wire.names import LABEL, Label
 from veil.model.wire.network_policies import EncodedPolicies, NamespacePolicies, Protocol
 from veil.model.wire.network_policies import Port as Port
@@ -74,7 +73,7 @@ class ServicesQuestion(Message, frozen=True, tag="veil/services-question.1"):
 
     namespace: NamespaceField
     known: OptionalDigest = b""
-    """Digest of the answer that the asker has; empty for none. To get a ServicesPatch, that of the shared answer."""
+    """Digest of the shared answer that the asker has; empty for none."""
 
 
 class ReadyReplica(Message, frozen=True, tag="veil/ready-replica.1"):
@@ -130,7 +129,7 @@ class NamedService(Message, frozen=True, tag="veil/named-service.2"):
 
 
 class ServicesAnswer(Message, frozen=True, tag="veil/services-answer.2"):
-    """Answers a ServicesQuestion; ``services`` is None where the known answer holds, or the asker has no right to one."""
+    """Lists a namespace's services. It travels as a ServicesPatch, without ticket and padding."""
 
     services: Annotated[tuple[NamedService, ...], Meta(max_length=SERVICES_MAX)] | None
     policies: NamespacePolicies | None
@@ -270,45 +269,25 @@ class UplinkOpen(Message, frozen=True, tag="veil/uplink-open.1"):
 
 
 class PreparedAnswer:
-    """Holds a ServicesAnswer up to its ticket, which alone differs between askers, as canonical bytes and their running hash.
+    """Holds the part of a ServicesAnswer that all askers get alike, as canonical bytes and their digest.
 
-    ``encoded`` has the canonical bytes of each of the ``services``, which are None for an answer without services.
+    ``encoded`` has the canonical bytes of each of the ``services``.
     """
 
-    def __init__(
-        self, services: Collection[NamedService] | None, encoded: Collection[bytes], policies: EncodedPolicies | None
-    ) -> None:
-        self.services = tuple(services or ())
+    def __init__(self, services: Collection[NamedService], encoded: Collection[bytes], policies: EncodedPolicies | None) -> None:
+        self.services = tuple(services)
         policy_pieces = _policy_pieces(policies)
         self.policies = b"" if policies is None else b"".join(policy_pieces)
         """The encoded NamespacePolicies; empty for none."""
         parts = [_array_head(len(ServicesAnswer.__struct_fields__) + 1), canonical(ServicesAnswer.__struct_config__.tag)]
-        parts += [canonical(None)] if services is None else [_array_head(len(services)), *encoded]
+        parts += [_array_head(len(services)), *encoded]
         parts += policy_pieces
-        self._head = b"".join(parts)
-        self._hash = hashlib.sha256(self._head)
         self.shared_pieces = (*parts, canonical(None) + canonical(b""))
         """The answer without ticket and padding, cut so that a change of one workload or service leaves the other pieces."""
-        shared = self._hash.copy()
-        shared.update(self.shared_pieces[-1])
-        self.shared_digest = Digest(shared.digest())
-
-    def encoded(self, ticket: Signed | None) -> bytes:
-        """Returns the whole answer, with the padding that makes its size a multiple of PADDED_BYTES."""
-        return self._head + self._tail(ticket)
-
-    def digest(self, ticket: Signed | None) -> Digest:
-        """Returns the SHA-256 of :meth:`encoded`, at a cost that does not depend on its size."""
-        whole = self._hash.copy()
-        whole.update(self._tail(ticket))
-        return Digest(whole.digest())
-
-    def _tail(self, ticket: Signed | None) -> bytes:
-        data = _optional(ticket)
-        return data + _padding(len(self._head) + len(data))
+        self.shared_digest = sha256(b"".join(self.shared_pieces))
 
 
-def _padding(before_bytes: int, padded_bytes: int = PADDED_BYTES) -> bytes:
+def _padding(before_bytes: int, padded_bytes: int) -> bytes:
     """Returns the last field of an answer whose other fields take ``before_bytes``."""
     unpadded_bytes = before_bytes + len(canonical(bytes(padded_bytes)))
     return canonical(bytes(padded_bytes + -unpadded_bytes % padded_bytes))
@@ -322,10 +301,6 @@ def _policy_pieces(policies: EncodedPolicies | None) -> list[bytes]:
     for items in policies:
         pieces += [_array_head(len(items)), *items]
     return pieces
-
-
-def _optional(message: Message | None) -> bytes:
-    return canonical(None) if message is None else encode(message)
 
 
 def _array_head(length: int) -> bytes:

@@ -27,7 +27,7 @@ class ContainerFigures(Message, frozen=True, tag="veil/container-figures.1"):
     cpu_milli: UInt
     """The container's use of CPU over about a second before the answer."""
     cpu_ms: UInt
-    """The container's CPU time since it was started; 0 where the answer was of an earlier form."""
+    """The container's CPU time since it was started."""
     memory_bytes: UInt
 
 
@@ -44,21 +44,3 @@ class InstancesUse(Message, frozen=True, tag="veil/use-answer.2"):
     """Lists what replicas use, only for workloads that the asker may read."""
 
     instances: Annotated[tuple[InstanceUse, ...], Meta(max_length=CONTAINERS_MAX)]
-
-
-class ContainerUse(Message, frozen=True, tag="veil/container-use.1"):
-    """Holds one container's use as nodes of earlier releases ask for it and report it."""
-
-    object_id: Bytes32
-    generation: UInt
-    replica: Index
-    container: Name
-    cpu_milli: UInt
-    """The container's use of CPU over about a second before the answer."""
-    memory_bytes: UInt
-
-
-class UseAnswer(Message, frozen=True, tag="veil/use-answer.1"):
-    """Lists what containers use, only for workloads that the asker may read."""
-
-    containers: Annotated[tuple[ContainerUse, ...], Meta(max_length=CONTAINERS_MAX)]

@@ -197,7 +197,7 @@ async def test_hosts_get_only_the_names_that_their_guests_can_look_up(members: M
     await home.verbs.create(YOU, policies, {"metadata": {"name": "tapir"}, "spec": spec}, Options())
     await members.sync()
     answer = KnownNames(home.store, home.node.projection, Holders(1.0), LoopClock()).answer(SPACE)
-    assert [word in answer.encoded(None) for word in (b"web", b"okapi", b"tapir")] == [True, False, False]
+    assert [word in b"".join(answer.shared_pieces) for word in (b"web", b"okapi", b"tapir")] == [True, False, False]
     web, okapi = (home.desired(home.binding(name), 3).alias for name in ("web", "okapi"))
     entering = policies_of(answer.policies).entering(web)
     assert [passes(entering, source, "TCP", 80) for source in (okapi, web)] == [True, False]

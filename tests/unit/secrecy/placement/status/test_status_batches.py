@@ -1,18 +1,17 @@
-"""What a node renews goes out in one message for each receiver; who does not take such messages is sent one for each."""
+"""What a node renews goes out in one message for each receiver."""
 
 import asyncio
 
 import pytest
 
 from tests.unit.secrecy.placement.simulator.cluster import Cluster
-from veil.errors import MeshUnavailable
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.status import STATUS, StatusAck, StatusAcks
 from veil.model.wire.placement.renewals import RENEWALS_MAX
 from veil.model.wire.placement.rounds import InstanceStatus, RenewReply
 from veil.secrecy.placement.settings import for_small_member
 from veil.secrecy.placement.status.batches import ACKS_MIN_BYTES
-from veil.secrecy.placement.status.signed_renewals import ONE_BY_ONE_S, PADDED, RENEW, UNPADDED
+from veil.secrecy.placement.status.signed_renewals import PADDED
 
 pytestmark = pytest.mark.looptime
 REST_S = 10
@@ -20,7 +19,7 @@ REST_S = 10
 
 async def count(cluster, during_s=REST_S):
     """Messages by protocol that others got in that time."""
-    found = {STATUS: 0, PADDED: 0, UNPADDED: 0, RENEW: 0}
+    found = {STATUS: 0, PADDED: 0}
     handlers = []
     for member in cluster.members:
         for protocol in found:
@@ -52,7 +51,6 @@ async def test_many_renewals_are_one_message(tmp_path, form):
         holders = sum(bool(member.held()) for member in cluster.members)
         found = await count(cluster)
         renew_s, others = cluster.settings.renew_s, len(cluster.members) - 1
-        assert found[RENEW] == found[UNPADDED] == 0
         assert 0 < found[form] <= holders * others * (REST_S / renew_s + 1)
 
 
@@ -94,44 +92,3 @@ async def test_a_small_member_at_rest_renews_half_as_often_and_keeps_its_replica
         assert (await count(cluster))[STATUS] == pytest.approx(usual[STATUS] / 2, abs=3)
         await asyncio.sleep(2 * cluster.settings.lease_s)
         assert [member.held() for member in cluster.members if member.held()] == [held]
-
-
-async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp_path):
-    async with Cluster(tmp_path, is_updated=False) as cluster:
-        for member in cluster.members:
-            member.mesh._handlers.pop(PADDED)
-        await at_rest(cluster)
-        found = await count(cluster)
-        assert found[UNPADDED] > 0
-        assert found[RENEW] == 0
-
-
-@pytest.mark.long(in_ci=True)
-async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
-    async with Cluster(tmp_path, is_updated=False) as cluster:
-        for member in cluster.members:
-            member.mesh._handlers.pop(PADDED)
-            member.mesh._handlers.pop(UNPADDED)
-        await at_rest(cluster)
-        found = await count(cluster, ONE_BY_ONE_S / 2)
-        assert found[RENEW] >= 8 * 2 * (ONE_BY_ONE_S / 2 / cluster.settings.renew_s - 2)
-        assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))
-
-
-@pytest.mark.long(in_ci=True)
-async def test_a_batch_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
-    async with Cluster(tmp_path, is_updated=False) as cluster:
-        await at_rest(cluster)
-        failed = []
-
-        async def congested(peer, protocol, payload, *, deadline_s):
-            failed.append(protocol)
-            raise MeshUnavailable("too many streams")
-
-        with monkeypatch.context() as patch:
-            for member in cluster.members:
-                patch.setattr(member.mesh, "request", congested)
-            await asyncio.sleep(2 * cluster.settings.renew_s)
-        found = await count(cluster)
-        assert PADDED in failed
-        assert found[UNPADDED] == found[RENEW] == 0 < found[PADDED]
