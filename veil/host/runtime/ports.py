@@ -64,11 +64,11 @@ class ContainerSpec:
 
     id: str
     image: str
-    command: Sequence[str] = ()
+    command: Sequence[str] = field(default=(), repr=False)
     """Replaces the image's entrypoint when not empty."""
-    args: Sequence[str] = ()
+    args: Sequence[str] = field(default=(), repr=False)
     """Replaces the image's cmd when not empty."""
-    env: Mapping[str, str] = field(default_factory=dict)
+    env: Mapping[str, str] = field(default_factory=dict, repr=False)
     workdir: str = ""
     hostname: str = ""
     """What the container is called inside; its id when empty."""

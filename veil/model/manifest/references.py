@@ -8,6 +8,7 @@ import base64
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from veil.base.secret_data import SecretData
 from veil.base.types import Obj
 from veil.model.manifest.datasets import datasets_of
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -130,8 +131,8 @@ def values_of(kind: str, spec: Obj) -> Obj:
     """Returns the ``texts`` and ``binary`` of a ConfigMap's or Secret's spec."""
     if kind == "ConfigMap":
         return {"texts": dict(spec.get("data") or {}), "binary": dict(spec.get("binaryData") or {})}
-    texts = {}
-    binary = {}
+    texts = SecretData()
+    binary = SecretData()
     for name, value in (spec.get("data") or {}).items():
         try:
             texts[name] = base64.b64decode(value).decode()

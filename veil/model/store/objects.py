@@ -21,6 +21,7 @@ from typing import Literal
 import msgspec
 
 from veil.base.identity import DiskKey
+from veil.base.secret_data import with_secret_data
 from veil.base.types import Clock, Obj, Random, SystemClock, SystemRandom, metadata_of, rfc3339
 from veil.errors import ConfigInvalid, NotFound, Refused
 from veil.model.store.database import open_cache
@@ -140,7 +141,7 @@ class ObjectStore:
         for kind, namespace, name, data in self._database.execute("SELECT kind, namespace, name, object FROM api_objects"):
             objects = self._objects.setdefault(kind, {})
             try:
-                objects[namespace, name] = msgspec.json.decode(self._key.open(data))
+                objects[namespace, name] = with_secret_data(msgspec.json.decode(self._key.open(data)))
             except ConfigInvalid:
                 self._dirty.add((kind, namespace, name))
         if self._dirty:
@@ -253,7 +254,7 @@ class ObjectStore:
         Sets metadata.resourceVersion, and uid and creationTimestamp when they are missing (a replacement keeps them).
         Nothing happens, and no watcher is told, when nothing but the resourceVersion differs.
         """
-        new: Obj = msgspec.json.decode(msgspec.json.encode(obj))
+        new = with_secret_data(msgspec.json.decode(msgspec.json.encode(obj)))
         metadata = metadata_of(new)
         key = (new["kind"], metadata.get("namespace", ""), metadata["name"])
         old = self._objects.get(key[0], {}).get(key[1:])

@@ -231,12 +231,16 @@ def _template(data: bytes) -> bytes:
 
 
 class Body(Message, frozen=True, tag="veil/body.1"):
-    """Holds the public template of an object: JSON values only (ValueError otherwise), without any resource figure."""
+    """Holds a public or sealed part of an object: JSON values only (ValueError otherwise), without any resource figure."""
 
     spec: dict[str, Any]
 
     def __post_init__(self) -> None:
         _require_json(self.spec)
+
+    def __repr__(self) -> str:
+        """Shows nothing, because an opened template has the values of its Secrets."""
+        return "Body(***)"
 
 
 def _require_json(value: Any) -> None:

@@ -41,6 +41,9 @@ class _Update(msgspec.Struct, frozen=True):
     digest: bytes
     values: dict[str, Any]
 
+    def __repr__(self) -> str:
+        return f"_Update(generation={self.generation})"
+
 
 @dataclass(slots=True)
 class _Replica:

@@ -69,7 +69,7 @@ class ObjectParts:
     """The exact figures, to be sealed. None for kinds that run nothing."""
     images: dict[str, str] = field(default_factory=dict)
     """The digests of the sealed template's image tags (:mod:`veil.host.agent.plan.builds`). The writer fills them in."""
-    template: Obj | None = None
+    template: Obj | None = field(default=None, repr=False)
     """A confidential workload's template without its figures, or the whole spec of one of HOMES_KINDS. It gets sealed."""
     record: Obj | None = None
     """What was applied from a GitSource, to be sealed as its spec is. None until something is applied."""

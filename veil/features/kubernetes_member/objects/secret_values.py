@@ -3,6 +3,7 @@
 import base64
 from collections.abc import Mapping
 
+from veil.base.secret_data import SecretData
 from veil.base.types import Obj, ReplicaKey
 from veil.errors import Forbidden
 from veil.features.kubernetes_member.marks import instance_annotations, instance_labels
@@ -41,7 +42,7 @@ def secret(key: ReplicaKey, name: str, kind: str, values: Mapping[str, bytes]) -
         "kind": "Secret",
         "metadata": {"name": name, "labels": instance_labels(key), "annotations": instance_annotations(key)},
         "type": kind,
-        "data": {name: base64.b64encode(value).decode() for name, value in values.items()},
+        "data": SecretData({name: base64.b64encode(value).decode() for name, value in values.items()}),
     }
 
 

@@ -47,7 +47,7 @@ class DesiredInstance:
     key: ReplicaKey
     namespace: str
     workload: str
-    spec: Mapping[str, Any]
+    spec: Mapping[str, Any] = field(repr=False)
     resources: Resources
     slot: ReplicaKey | None = None
     """The slot in whose room it runs, if it is a task."""
@@ -72,7 +72,7 @@ class DesiredInstance:
     """True if one of its claims waits for it to end. Its existing containers may then restart, as those of a pod do."""
     runs: bool = True
     """True if it may run at all now. If not, it is stopped, and kept until it may."""
-    sealed_spec: Mapping[str, Any] | None = None
+    sealed_spec: Mapping[str, Any] | None = field(default=None, repr=False)
     """The template with the ConfigMaps and Secrets that were sealed with it, where ``spec`` has later ones."""
     awaits_objects: bool = False
     """True while a changed ConfigMap or Secret is on its way. Containers run on, and none starts."""

@@ -8,6 +8,7 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from veil.base.secret_data import SecretData
 from veil.base.types import Obj
 from veil.errors import LimitExceeded
 from veil.host.agent.plan import addresses, resource_fields
@@ -52,7 +53,7 @@ def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
     sources = (volume.get("projected") or {}).get("sources") or [volume]
     if not any(_reference_of(source) or "downwardAPI" in source for source in sources):
         return dict(volume)
-    files: dict[str, Obj] = {"files": {}, "binary": {}}
+    files: dict[str, Obj] = {"files": SecretData(), "binary": SecretData()}
     modes: dict[str, int] = {}
     for source in sources:
         for path, form, content in _files(source, objects):
@@ -121,7 +122,7 @@ def _container(container: Mapping[str, Any], objects: Objects, template: Obj) ->
             variables[name] = value
     new = {key: value for key, value in container.items() if key not in ("envFrom", "env")}
     if variables:
-        new["env"] = [{"name": name, "value": value} for name, value in (*replaced, *variables.items())]
+        new["env"] = [SecretData(name=name, value=value) for name, value in (*replaced, *variables.items())]
     return new | _expanded_probes(container) if expands_as_kubelet(template) else new
 
 
@@ -185,6 +186,6 @@ def _logins(template: Obj, volumes: list[Obj], objects: Objects) -> tuple[list[O
         if name not in known:
             login = text_of(objects, "Secret", {"name": name, "key": LOGIN_KEY})
             name = f"login.{name}"
-            all_volumes.append({"name": name, "secret": {"files": {LOGIN_FILE: login or "{}"}}})
+            all_volumes.append({"name": name, "secret": {"files": SecretData({LOGIN_FILE: login or "{}"})}})
         pull_secrets.append({"name": name})
     return all_volumes, pull_secrets

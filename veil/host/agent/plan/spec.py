@@ -76,7 +76,7 @@ class Planned:
     init: bool = False
     sidecar: bool = False
     """True for an init container that keeps running. The next one begins once it has started, and it ends after the others."""
-    changes: Mapping[str, Any] = field(default_factory=dict)
+    changes: Mapping[str, Any] = field(default_factory=dict, repr=False)
     """How the template changes what the image does, where the Instance has a dataset (:mod:`veil.host.datasets.programs`)."""
 
 

@@ -88,7 +88,7 @@ class Volume:
     name: str
     kind: VolumeKind
     source: Path
-    files: Mapping[str, bytes]
+    files: Mapping[str, bytes] = field(repr=False)
     """A config or secret has these contents, by file name; a name may have folders."""
     in_memory: bool
     limit_bytes: int = 0

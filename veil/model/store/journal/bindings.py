@@ -3,7 +3,7 @@
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
-from dataclasses import astuple, dataclass, replace
+from dataclasses import astuple, dataclass, field, replace
 from functools import cached_property
 from typing import Literal
 
@@ -33,7 +33,7 @@ class Binding:
     """The encoded Leaf, with its salt."""
     resources: bytes = b""
     """The encoded Resources: exact figures, which never leave this file and process."""
-    template: bytes = b""
+    template: bytes = field(default=b"", repr=False)
     """What to run, once its key was released or its body fetched."""
     expires_s: int
     workload: str
