@@ -12,12 +12,17 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.runtime import FakeSession
+from veil.api.extension import ApiExtension
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
-from veil.base.types import LogOptions, Obj, SystemClock
+from veil.api.verbs import Verbs
+from veil.base.types import Clock, LogOptions, Obj, Random, SystemClock
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.errors import NotFound, VeilError
+from veil.features.autoscaling.api import autoscaling_api
+from veil.features.backups.api import BackupSource, backups_api
+from veil.features.gitops.api import gitops_api
 from veil.host.runtime.ports import ExecSession
 from veil.model.manifest.finalizers.git_sources import is_held
 from veil.model.store.objects import RV_BLOCK, ObjectStore
@@ -219,7 +224,7 @@ class FakeDrainer:
 
 
 class FakePreviewer:
-    """Implements :class:`veil.api.ports.Previewer`: answers by a source's name."""
+    """Answers for previews by a source's name."""
 
     def __init__(self) -> None:
         self.previews: dict[str, Obj | VeilError] = {}
@@ -252,6 +257,23 @@ class FakeAuditor:
         return known[name]
 
 
+def features_api(
+    store: ObjectStore, writer: Any, clock: Clock, *, previewer: FakePreviewer | None = None, backups: Any = None
+) -> list[ApiExtension]:
+    """Returns the extensions that take part in a real node's writes, in its order. Backups have routes only with a source."""
+    of_backups = backups_api(backups, store, writer, clock)
+    return [
+        gitops_api(store, (previewer or FakePreviewer()).preview),
+        of_backups if backups is not None else dataclasses.replace(of_backups, routes=()),
+        autoscaling_api(store),
+    ]
+
+
+def verbs_of(store: ObjectStore, writer: Any, clock: Clock, random: Random) -> Verbs:
+    """Returns the verbs as a real node has them, with its features."""
+    return Verbs(store, writer, clock, random, features_api(store, writer, clock))
+
+
 class FakeNode:
     """A real server on unix sockets over a real object store in memory, with the fakes above behind it.
 
@@ -278,17 +300,25 @@ class FakeNode:
             logs=self.logs,
             auditor=self.auditor,
             drainer=self.drainer,
-            previewer=self.previewer,
             execs=self.execs,
         )
+        self._backups: BackupSource | None = None
+        self.sources = self.sources_with()
         self.server = ApiServer(self.sources, self.access_log)
         self.hidden: set[str] = set()
         self.socket = directory / "api.sock"
         self.controllers_socket = directory / "controllers.sock"
 
-    def give(self, **sources: Any) -> None:
+    def sources_with(self, **sources: Any) -> ApiSources:
+        """Returns the node's sources with others in their place. The features work on the store and the writer of the result."""
+        changed = dataclasses.replace(self.sources, **sources)
+        extensions = features_api(changed.store, changed.writer, changed.clock, previewer=self.previewer, backups=self._backups)
+        return dataclasses.replace(changed, extensions=extensions)
+
+    def give(self, *, backups: BackupSource | None = None, **sources: Any) -> None:
         """Gives the server more sources, for the listeners that it opens from now on."""
-        self.sources = self.server._sources = dataclasses.replace(self.sources, **sources)
+        self._backups = backups or self._backups
+        self.sources = self.server._sources = self.sources_with(**sources)
 
     async def start(self) -> None:
         self.store.put({"apiVersion": API_VERSION, "kind": "Namespace", "metadata": {"name": "default"}, "spec": {}})

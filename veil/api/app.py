@@ -6,10 +6,10 @@ from aiohttp.typedefs import Middleware
 from veil.api.access.guard import Guard
 from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.routes.backend import Backend
-from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.doubts import LateWrites, marking_outdated
+from veil.api.routes.features import FeatureRoutes
 from veil.api.routes.fits import FitRoutes
 from veil.api.routes.lending import LendingRoutes
 from veil.api.routes.objects import ObjectRoutes
@@ -36,7 +36,7 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         DocumentRoutes(backend),
         ReportRoutes(backend),
         FitRoutes(backend),
-        BackupRoutes(backend),
+        FeatureRoutes(backend),
         ClaimRoutes(backend),
         OverviewRoutes(backend),
         ObjectRoutes(backend),

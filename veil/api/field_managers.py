@@ -1,15 +1,16 @@
 """Adds to :mod:`server-side apply <veil.model.kube_rules.ownership>` what Veil's own field managers do differently.
 
-`veil apply` undoes changes by hand, as `kubectl apply` does without --server-side, and overrules a sync until the next one.
+`veil apply` undoes changes by hand, as `kubectl apply` does without --server-side, and overrules a feature's manager until
+that applies again.
 """
 
 import msgspec
 
+from veil.api.extension import OwnManagers
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.status import Rejected
 from veil.base.types import Obj
 from veil.errors import ManifestInvalid
-from veil.features.gitops.owned_fields import SYNC, without_dropped
 from veil.model.kube_rules import ownership
 from veil.model.kube_rules.field_paths import Path, fields_of, value_at
 from veil.model.manifest.validation.validate import validate
@@ -21,17 +22,17 @@ VEIL = "veil"
 """The manager of `veil apply` and of the console."""
 
 
-def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str) -> Obj:
+def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str, own_managers: OwnManagers) -> Obj:
     """Returns the object after ``manager`` applied ``applied``. Raises Rejected: 409 with a cause for each conflict, or 422."""
     earlier = None
-    if live and manager == SYNC:
-        live = without_dropped(live, applied)
+    if live and manager in own_managers:
+        live = own_managers[manager](live, applied)
         earlier = set[Path]()
     elif live and manager == VEIL:
         earlier = ownership.applied_by(live, VEIL) | _applied_by_kubectl(live)
 
     def overrules(entry: Obj) -> bool:
-        return manager == VEIL and (ownership.owner_of(entry)[1] == ownership.UPDATE or entry["manager"] == SYNC)
+        return manager == VEIL and (ownership.owner_of(entry)[1] == ownership.UPDATE or entry["manager"] in own_managers)
 
     try:
         new = ownership.apply(live, applied, manager=manager, force=force, now=now, earlier=earlier, overrules=overrules)

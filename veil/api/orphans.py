@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from veil.base.types import Obj
 from veil.cluster.channel.remarks import remark
 from veil.errors import Forbidden, InvalidInput
-from veil.model.manifest.finalizers.git_sources import is_held
+from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
 from veil.model.manifest.withheld import withheld_from
 
 _POLICIES = ("Orphan", "Background", "Foreground")
@@ -23,11 +23,8 @@ def without_dependents(obj: Obj) -> Obj:
     """Returns ``obj`` as it has to be stored before its deletion, so that no data ends with it. Raises Forbidden."""
     name = obj["metadata"]["name"]
     spec = obj.get("spec") or {}
-    if obj["kind"] == "GitSource" and (is_held(spec) or withheld_from(obj)):
-        raise Forbidden(
-            f"GitSource {name} may remove what was applied from it, so nothing was deleted",
-            hint="set its spec.deletionPolicy to Orphan on a home node, and delete it without --cascade=orphan",
-        )
+    if finalizer := SPEC_FINALIZERS.get(obj["kind"]):
+        finalizer.check_orphaning(obj)
     if obj["kind"] == "CronJob":
         remark(f"the Jobs of {name} end with it: Veil cannot orphan them")
     if obj["kind"] != "Workload":

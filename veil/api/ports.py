@@ -200,20 +200,6 @@ class Auditor(Protocol):
         ...
 
 
-class Previewer(Protocol):
-    """Works out what the newest commit of a GitSource would change.
-
-    Implemented by :class:`veil.features.gitops.node.previews.Previews`.
-    """
-
-    async def preview(self, namespace: str, name: str) -> Obj:
-        """Returns the commit, and each object before and after it.
-
-        Raises NotFound, Forbidden, and the errors that stop a sync.
-        """
-        ...
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
     """Names the callers of one listener: people and tools, or this node's controllers."""

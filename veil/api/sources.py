@@ -1,14 +1,14 @@
 """The API answers from sources that the node gives it. A new source is a field here, and a line where the node makes it."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from veil.api.backups import BackupSource
 from veil.api.drafts import DraftSource
+from veil.api.extension import ApiExtension
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource, UsageSource
-from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, Previewer, UplinkSource
+from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, UplinkSource
 from veil.api.rounds import RoundSource
 from veil.api.signin.sign_ins import SignIns
 from veil.api.timelock_queue import ScheduleSource
@@ -30,18 +30,17 @@ class ApiSources:
     drainer: Drainer
     execs: ExecSource
     uplinks: UplinkSource | None = None
-    previewer: Previewer | None = None
     use: UseSource | None = None
     rounds: RoundSource | None = None
     drafts: DraftSource | None = None
     schedule: ScheduleSource | None = None
     trial_terms: TrialTerms | None = None
     lending: LendingSource | None = None
-    backups: BackupSource | None = None
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None
     usage: UsageSource | None = None
     sign_ins: SignIns | None = None
+    extensions: Sequence[ApiExtension] = ()
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)
@@ -58,3 +57,14 @@ class ApiSources:
     """Returns the node's other processes, by name."""
     clock: Clock = field(default_factory=SystemClock)
     random: Random = field(default_factory=SystemRandom)
+
+    def extended_by(self, extension: ApiExtension) -> "ApiSources":
+        """Returns these sources with what a feature adds."""
+        return replace(
+            self,
+            extensions=(*self.extensions, extension),
+            writer=extension.wrap_writer(self.writer),
+            overview=extension.overview or self.overview,
+            datasets=extension.datasets or self.datasets,
+            usage=extension.usage or self.usage,
+        )

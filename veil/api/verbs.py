@@ -6,24 +6,24 @@ applied from a GitSource is the one part of a status that the chain holds.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from veil.api import autoscaled, claims, orphans
+from veil.api import claims, orphans
 from veil.api.access import rights
 from veil.api.access.actions import action_on
 from veil.api.access.pod_security import PodSecurity
 from veil.api.access.role_writes import RoleWrites, check_changeable
 from veil.api.access.secret_files import check_whole
-from veil.api.backups import check_rules, record_rules
 from veil.api.changes import check_change, check_unread_claims, is_unchecked
+from veil.api.extension import ApiExtension
 from veil.api.field_managers import VEIL, managed_fields_after_update
 from veil.api.field_managers import apply as apply_fields
 from veil.api.fields import as_served, check_fields
 from veil.api.guests import GUEST, WithGuests
-from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
+from veil.api.kinds import BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written, newly_applied
 from veil.api.kubernetes.defaults import without_empty_context
@@ -55,7 +55,7 @@ from veil.model.kube_rules.selectors import Match, dig, lasting, selector
 from veil.model.kube_rules.strategic import strategic as strategic_merge
 from veil.model.manifest import earlier_releases
 from veil.model.manifest.claims import terminating as claim_terminating
-from veil.model.manifest.finalizers.git_sources import terminating, with_finalizer
+from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
 from veil.model.manifest.git_sources import unmasked
 from veil.model.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.model.manifest.kubernetes.disruption_budgets import is_unshared
@@ -102,10 +102,18 @@ class Verbs:
     """Carries out the verbs of one node's API, for every kind and caller."""
 
     def __init__(
-        self, store: ObjectStore, writer: ObjectWriter, clock: Clock, random: Random, roles: RoleWrites | None = None
+        self,
+        store: ObjectStore,
+        writer: ObjectWriter,
+        clock: Clock,
+        random: Random,
+        extensions: Sequence[ApiExtension],
+        roles: RoleWrites | None = None,
     ) -> None:
         self._roles = roles or RoleWrites(store=store, clock=clock, random=random)
         self._store = store
+        self._hooks = [extension.writes for extension in extensions]
+        self._managers = {name: drop for extension in extensions for name, drop in extension.managers.items()}
         self._writer = writer
         self._clock = clock
         self._random = random
@@ -307,7 +315,9 @@ class Verbs:
             self._require_free(kind, target.namespace, target.name)
         _require_kind(live, options)  # before another manager's fields are reported as conflicts
         applied = unmasked(applied, live)
-        new = apply_fields(live, applied, manager=options.manager, force=options.force, now=self._now())
+        new = apply_fields(
+            live, applied, manager=options.manager, force=options.force, now=self._now(), own_managers=self._managers
+        )
         new = as_undecided(new) if is_undecided(applied) else new  # it gets the stored value again, and the warning
         if live is not None:
             self._live(caller, target)
@@ -316,8 +326,8 @@ class Verbs:
             if options.compares:
                 new["metadata"]["resourceVersion"] = applied["metadata"]["resourceVersion"]
             written = await self._replace(caller, target, live, new, options, applies=True)
-            if kind.scales:
-                autoscaled.warn_of_count(applied, live, self._store)
+            for hooks in self._hooks:
+                hooks.warn_of_apply(kind, applied, live)
             return written
         rights.check_create(caller, kind)
         if not caller.may(creation := action_on(target, "create")):
@@ -375,7 +385,8 @@ class Verbs:
             waiting = self._store.find(kind.stored, namespace, name)
             if waiting is not None and is_waiting(waiting):
                 return waiting
-            mark = terminating if kind.stored == "GitSource" else claim_terminating
+            finalizer = SPEC_FINALIZERS.get(kind.stored)
+            mark = finalizer.terminating if finalizer else claim_terminating
             return self._store.put(mark(waiting, self._now())) if waiting else live
         if kind.stored == "Namespace":
             self._forget_needless(name)
@@ -472,12 +483,13 @@ class Verbs:
         new, sealing_warnings = self._decide_sealing(new, live)
         security = PodSecurity(self._store, self._writer, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
         new = security.marked(new, live)
-        if kind.stored == "GitSource":
-            new = with_finalizer(new)
+        if finalizer := SPEC_FINALIZERS.get(kind.stored):
+            new = finalizer.with_finalizer(new)
         rules = {"as_kubernetes": bool(options.written_as or written_as(kind)), "are_known": self._writer.has(POD_RULES)}
         new = new if status_only else with_pod_rules(new, live, **rules)
         asked = new
-        new = autoscaled.with_count(new, live, self._store) if kind.scales else new
+        for hooks in self._hooks:
+            new = hooks.complete(kind, new, live)
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None
@@ -496,12 +508,10 @@ class Verbs:
             warnings += check_crowding(new, live, _written_at(kind, options))
             namespace = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
             warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, namespace, partial(self._store.list, "Node")))
-            if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
-                autoscaled.warn_of_count(asked, new, self._store)
+            for hooks in self._hooks:
+                hooks.warn_of_change(kind, asked, new, live)
             if kind.stored in ("ConfigMap", "Secret") and live is not None and live["spec"] != new["spec"]:
                 warnings += tuple(unreached_by(new, self._store))
-            if kind.stored == AUTOSCALER.stored:
-                autoscaled.warn_of_homes(new["metadata"]["namespace"], self._store)
             if kind.stored == "Ingress" and not is_shown(kind, new):
                 raise InvalidInput("spec.route: not allowed for an Ingress of Kubernetes", hint="write an HTTPRoute")
             if not is_shown(kind, new):
@@ -547,7 +557,8 @@ class Verbs:
         self, kind: Kind, live: Obj | None, new: Obj, admitted: Admitted | None, notes: ObjectNotes | None, *, insists: bool
     ) -> tuple[Obj, tuple[str, ...]]:
         """Writes what has changed of a chain-held object. Returns it as it is stored, and warnings."""
-        check_rules(new, live)
+        for hooks in self._hooks:
+            hooks.before_write(new, live)
         unmade = claims.unmade(new, self._store) if admitted is not None and kind.stored == "Workload" else []
         if admitted is not None:
             written = merged(await self._writer.apply(admitted.with_notes(notes), live), new, live, self._store)
@@ -556,7 +567,9 @@ class Verbs:
             new = merged(await self._writer.annotate(live, notes, insists=insists), new, live, self._store)
         key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
         in_store = self._store.find(*key)
-        warnings = await retry_if_overtaken(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
+        warnings: tuple[str, ...] = ()
+        for hooks in self._hooks:
+            warnings += await retry_if_overtaken(partial(hooks.after_write, new, live))
         if self._store.find(*key) != in_store:  # the reader shows each generation once: an older one would stay for good
             new = merged(new, new, live, self._store)
         if live is not None and is_waiting(live) and not is_waiting(new):

@@ -160,7 +160,9 @@ def test_a_harmless_input_without_effect_is_named(obj: Obj, said: str) -> None:
 
 def test_a_misspelt_field_of_metadata_is_named_in_an_apply() -> None:
     applied = ours(with_metadata(plain("Secret"), {"finalisers": ["example.org/hold"]}))
-    (warning,) = admissible(field_managers.apply(None, applied, manager="helm", force=False, now=""), None, "Strict")[1]
+    (warning,) = admissible(
+        field_managers.apply(None, applied, manager="helm", force=False, now="", own_managers={}), None, "Strict"
+    )[1]
     assert "did you mean finalizers?" in warning
 
 

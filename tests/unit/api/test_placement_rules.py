@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.doubles.api import a_workload
+from tests.doubles.api import a_workload, verbs_of
 from tests.unit.model.manifest.kubernetes.charts import (
     ARCH,
     HOST,
@@ -25,7 +25,7 @@ from tests.unit.model.manifest.kubernetes.charts import (
 from tests.unit.secrecy.objects.world import World, cluster
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
-from veil.api.verbs import Verbs, Written
+from veil.api.verbs import Written
 from veil.base.types import Obj, SystemClock, SystemRandom
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid
@@ -43,7 +43,7 @@ class Applying:
     def __init__(self, world: World) -> None:
         self.world = world
         world.first.store.put({"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": "default"}})
-        self.verbs = Verbs(world.first.store, world.first.writer, SystemClock(), SystemRandom())
+        self.verbs = verbs_of(world.first.store, world.first.writer, SystemClock(), SystemRandom())
 
     async def allow(self, least: Release) -> None:
         await self.world.first.chain.set_policy(write_policy(replace(NEW_CLUSTER, least_version=least)))

@@ -30,6 +30,7 @@ from veil.errors import (
     NotFound,
     VeilError,
 )
+from veil.features.gitops.api import MANAGERS
 from veil.model.kube_rules import patches
 from veil.model.kube_rules.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels, selector
 from veil.model.manifest.schemas import KINDS as SCHEMA_KINDS
@@ -161,7 +162,7 @@ def test_a_json_patch_cannot_double_an_object_without_end() -> None:
 
 def applied(live: Any, manager: str, force: bool = False, **spec: Any) -> Any:
     obj = {"apiVersion": "v1", "kind": "X", "metadata": {"name": "x"}, "spec": spec}
-    return apply(live, obj, manager=manager, force=force, now="2026-01-01T00:00:00Z")
+    return apply(live, obj, manager=manager, force=force, now="2026-01-01T00:00:00Z", own_managers=MANAGERS)
 
 
 def test_a_field_that_is_no_longer_applied_goes_away_unless_another_applies_it() -> None:
@@ -264,7 +265,7 @@ def test_labels_are_owned_but_names_and_uids_are_not() -> None:
     live = applied(None, "a", one=1)
     live["metadata"] |= {"uid": "u", "labels": {"theirs": "1"}}
     obj = {"apiVersion": "v1", "kind": "X", "metadata": {"name": "x", "uid": "other", "labels": {"mine": "2"}}}
-    new = apply(live, obj, manager="a", force=False, now="")
+    new = apply(live, obj, manager="a", force=False, now="", own_managers=MANAGERS)
     assert new["metadata"]["uid"] == "u"
     assert new["metadata"]["labels"] == {"theirs": "1", "mine": "2"}
 

@@ -72,7 +72,7 @@ async def home(tmp_path: Path) -> AsyncIterator[HomeNode]:
         await world.settle()
         served = FakeNode(tmp_path)
         served.roles = RoleBook(tmp_path / "roles", world.first.store, str.encode, served.sources.clock)
-        sources = dataclasses.replace(served.sources, store=world.first.store, writer=world.first.writer)
+        sources = served.sources_with(store=world.first.store, writer=world.first.writer)
         served.server = ApiServer(sources, served.access_log)
         await served.start()
         async with served.client() as client:

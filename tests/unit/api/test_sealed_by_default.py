@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.doubles.api import a_workload
+from tests.doubles.api import a_workload, verbs_of
 from tests.unit.secrecy.objects.world import World, cluster
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
-from veil.api.verbs import Verbs, Written
+from veil.api.verbs import Written
 from veil.base.types import Obj, SystemClock, SystemRandom
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid
@@ -28,7 +28,7 @@ YOU, OPTIONS = Caller(name="you"), Options(manager="veil")
 class Api:
     def __init__(self, world: World) -> None:
         self.world = world
-        self.verbs = Verbs(world.first.store, world.first.writer, SystemClock(), SystemRandom())
+        self.verbs = verbs_of(world.first.store, world.first.writer, SystemClock(), SystemRandom())
 
     async def set_policy(self, **changes: Any) -> None:
         await self.world.first.chain.set_policy(write_policy(replace(NEW_CLUSTER, **{"notice_s": 0} | changes)))

@@ -12,6 +12,7 @@ from veil.api import field_managers
 from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
+from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.build.random_values import RandomFields
 from veil.features.gitops.build.units import SyncUnit
 from veil.model.manifest.git_sources import masked, unmasked
@@ -131,7 +132,7 @@ class MemoryApi:
     ) -> Obj:
         namespace = obj["metadata"].get("namespace", "")
         live = self.objects.get((resource.kind, namespace, obj["metadata"]["name"]))
-        new = field_managers.apply(live, obj, manager=manager, force=force, now="")
+        new = field_managers.apply(live, obj, manager=manager, force=force, now="", own_managers=MANAGERS)
         return await (
             self.update(resource, new, dry_run=dry_run) if live else self.create(resource, new, namespace, dry_run=dry_run)
         )

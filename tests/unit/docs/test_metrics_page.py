@@ -26,7 +26,7 @@ async def test_every_metric_is_on_the_page_and_no_other(tmp_path: Path) -> None:
     node = FakeNode(tmp_path)
     for obj in (a_node(), a_workload(), an_instance(), a_gitsource()):
         node.store.put(obj)
-    text = Metrics(node.store, tuple).text().decode()
+    text = Metrics(node.store, tuple, extensions=node.sources.extensions).text().decode()
     served = {family(name) for name in re.findall(r"^# TYPE (veil_\w+)", text, re.M)}
     assert len(served) > 15
     assert served == on_page()

@@ -9,10 +9,11 @@ from unittest.mock import AsyncMock, MagicMock, Mock, patch
 
 import pytest
 
-from tests.doubles.api import a_workload
+from tests.doubles.api import a_workload, features_api
 from tests.unit.node.conditions.table import health_of, verdict
 from tests.unit.node.instances.bindings import binding
 from tests.unit.secrecy.access.whole_node import Whole, whole_node
+from veil.api.extension import WriteHooks
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import Handler, PeerState
 from veil.features.backups import capability as backups
@@ -169,7 +170,12 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
         "sessions",
     }
     assert waits.keys() >= {"GitSources", "backups of claims", "autoscalers", "statuses of autoscalers", "sites", "certificates"}
-    assert None not in (sources.previewer, sources.backups)
+    assert {name for extension in sources.extensions for name in extension.subresources} == {"preview"}
+    assert {route.subresource for extension in sources.extensions for route in extension.routes} == {"copies", "restore"}
+    doubled = features_api(sources.store, sources.writer, sources.clock)
+    hooked = [type(extension.writes) for extension in sources.extensions if type(extension.writes) is not WriteHooks]
+    assert [WriteHooks, *hooked] == [type(extension.writes) for extension in doubled], "the doubles write as a real node does"
+    assert None not in (sources.overview, sources.datasets, sources.usage)
     assert list(sources.authenticators) == [sources.sign_ins] == [whole.node.listeners.console._sign_ins]
 
 

@@ -21,6 +21,11 @@ def report_for_guests(report: Obj) -> Obj:
     return {key: _for_guests(key, value) for key, value in report.items()}
 
 
+def listing_for_guests(recorded: Obj, *, asks_repository: bool) -> Obj:
+    """Returns the report of the recorded backups, with a note if the caller has asked for those in the repository."""
+    return report_for_guests(recorded) | {"notes": [NOT_LISTED] if asks_repository else []}
+
+
 def claim_for_guests(claim: Obj) -> Obj:
     """Returns a claim without those messages. Its status holds a part of the BackupReport."""
     status = claim["status"]

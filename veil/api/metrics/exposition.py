@@ -6,19 +6,16 @@ these run.
 """
 
 import asyncio
-import contextlib
 import logging
-import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
 
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from veil.api.extension import ApiExtension
 from veil.api.kubernetes.use import UseSource
-from veil.api.metrics.backups import backup_metrics
 from veil.api.metrics.processes import processes
 from veil.base.monitoring import metrics
 from veil.base.types import Obj
@@ -49,11 +46,13 @@ class Metrics(Collector):
         lacks: Callable[[], Sequence[str]],
         use: UseSource | None = None,
         pids: Callable[[], Mapping[str, int]] = dict,
+        extensions: Sequence[ApiExtension] = (),
     ) -> None:
         self._store = store
         self._lacks = lacks
         self._use = use
         self._pids = pids
+        self._extensions = extensions
         self._used: Mapping[tuple[str, str], InstanceUse] = {}
         self._registry = CollectorRegistry()
         self._registry.register(self)
@@ -83,8 +82,8 @@ class Metrics(Collector):
         yield from self._nodes()
         yield from self._workloads()
         yield from self._instances()
-        yield from self._sources()
-        yield from backup_metrics(self._store, time.time())
+        for extension in self._extensions:
+            yield from extension.metrics()
         yield from self._containers()
         yield from processes(self._pids())
 
@@ -151,21 +150,6 @@ class Metrics(Collector):
             if use.disk_bytes is not None:
                 disk.add_metric([namespace, pod], use.disk_bytes)
         yield from (cpu, memory, disk)
-
-    def _sources(self) -> Iterator[Metric]:
-        labels = ["namespace", "gitsource"]
-        ready = GaugeMetricFamily("veil_gitsource_ready", "1 while the newest commit is applied.", labels=labels)
-        synced = GaugeMetricFamily(
-            "veil_gitsource_last_sync_timestamp_seconds", "When the objects were last equal to the commit.", labels=labels
-        )
-        for source in self._store.list("GitSource"):
-            status = _status(source)
-            for entry in status.get("conditions") or []:
-                if entry["type"] == "Ready" and entry["status"] in _STATES:
-                    ready.add_metric(_names(source), _STATES[entry["status"]])
-            with contextlib.suppress(ValueError):  # the time may be missing, or come malformed from another home node
-                synced.add_metric(_names(source), datetime.fromisoformat(status.get("lastSyncTime", "")).timestamp())
-        yield from (ready, synced)
 
 
 def _counts(name: str, text: str, label: str, counts: Counter[str]) -> Metric:

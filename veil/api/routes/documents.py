@@ -26,7 +26,7 @@ class DocumentRoutes:
         by_path = documents()
         by_path = by_path if sources.use is None else {**by_path, **use.documents(by_path["/apis"])}
         self._discovery = {path: msgspec.json.encode(document) for path, document in by_path.items()}
-        self._metrics = Metrics(sources.store, sources.lacks, sources.use, sources.pids)
+        self._metrics = Metrics(sources.store, sources.lacks, sources.use, sources.pids, sources.extensions)
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Adds these routes."""

@@ -49,7 +49,7 @@ class Subresources:
         if target.subresource in AUDITS:
             return await self._audit(request, target)
         if target.subresource == "preview":
-            return await self._preview(request, target)
+            return await self._ask_feature(request, target)
         if target.subresource in SESSION_SUBRESOURCES:
             return await self._open_session(request, target)
         if target.subresource == ephemeral.SUBRESOURCE:
@@ -143,14 +143,15 @@ class Subresources:
             return reply(await auditor.transcript(target.name, leaf=leaf))
         return reply(await auditor.audit(target.name, leaf=leaf, ask_contract=is_true(request.query.get("contract", ""))))
 
-    async def _preview(self, request: web.Request, target: RequestTarget) -> web.Response:
+    async def _ask_feature(self, request: web.Request, target: RequestTarget) -> web.Response:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
             raise not_allowed()
         self._verbs.read(self._caller, target)
-        if self._sources.previewer is None:
-            raise NotFound("this node makes no previews of GitSources")
-        return reply(await self._sources.previewer.preview(target.namespace, target.name))
+        for extension in self._sources.extensions:
+            if answer := extension.subresources.get(target.subresource):
+                return reply(await answer(target.namespace, target.name))
+        raise NotFound(f"this node makes no {target.subresource}s of {target.kind.resource.kind}s")
 
     def _drain(self, request: web.Request, target: RequestTarget) -> web.Response:
         rights.check_asks(self._caller, target.subresource)

@@ -2,7 +2,9 @@
 
 from collections.abc import Mapping
 
+from veil.api.extension import ApiExtension
 from veil.cluster.mesh.ports import Handler
+from veil.features.autoscaling.api import autoscaling_api
 from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
 from veil.node.loop import Periodic
@@ -27,6 +29,7 @@ class AutoscalingCapability(Capability):
         self._autoscalers = Autoscalers(
             state.store, state.view, clock, statuses=self._statuses, use=node.protocols.use, apply=node.writers.writer.apply
         )
+        self._api = autoscaling_api(state.store)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -36,3 +39,6 @@ class AutoscalingCapability(Capability):
 
     def protocols(self) -> Mapping[str, Handler]:
         return {AUTOSCALERS: self._statuses.serve}
+
+    def api(self) -> ApiExtension:
+        return self._api

@@ -1,12 +1,12 @@
 """Adds backups and restores to the node."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 from functools import partial
 
-from veil.api.sources import ApiSources
+from veil.api.extension import ApiExtension
 from veil.base.types import Obj, ReplicaKey
 from veil.cluster.mesh.ports import Handler
+from veil.features.backups.api import backups_api
 from veil.features.backups.messages import BACKUP, OLD_BACKUP
 from veil.features.backups.node.jobs import JOBS_S, BackupJobs
 from veil.features.backups.node.ledger import BackupLedger
@@ -47,6 +47,7 @@ class BackupCapability(Capability):
         self._supervision = _make_supervision(node.local, node.state, node.writers.writer, self._jobs)
         self._leftovers = _make_leftovers(node.local, node.state, node.writers.writer)
         self._renew = partial(renew_rules, node.state.store, node.local.clock, node.writers.writer.apply)
+        self._api = backups_api(self._supervision, node.state.store, node.writers.writer, node.local.clock)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -59,8 +60,8 @@ class BackupCapability(Capability):
     def protocols(self) -> Mapping[str, Handler]:
         return {BACKUP: self._jobs.serve, OLD_BACKUP: self._jobs.serve_old}
 
-    def extend_api(self, sources: ApiSources) -> ApiSources:
-        return replace(sources, backups=self._supervision)
+    def api(self) -> ApiExtension:
+        return self._api
 
     async def close(self) -> None:
         await self._supervision.close()

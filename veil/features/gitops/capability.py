@@ -1,10 +1,10 @@
 """Adds GitOps to the node. The controllers' process applies the commits, so the node only shows statuses and previews."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 
-from veil.api.sources import ApiSources
+from veil.api.extension import ApiExtension
 from veil.cluster.mesh.ports import Handler
+from veil.features.gitops.api import gitops_api
 from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.previews import Previews
 from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
@@ -20,7 +20,7 @@ class GitOpsCapability(Capability):
         state = node.state
         settings = node.local.settings
         self._sources = Sources(mesh=state.mesh, access=state.view.access, store=state.store, acting=state.acting)
-        self._previews = Previews(
+        previews = Previews(
             state.store,
             local.endpoint.socket,
             settings.directory / "previews",
@@ -28,6 +28,7 @@ class GitOpsCapability(Capability):
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
         )
+        self._api = gitops_api(state.store, previews.preview)
 
     def loops(self) -> list[Periodic]:
         return [Periodic("GitSources", self._sources.sync, SOURCES_S, needs_chain=True, woken_by_mesh=True)]
@@ -35,5 +36,5 @@ class GitOpsCapability(Capability):
     def protocols(self) -> Mapping[str, Handler]:
         return {SOURCES: self._sources.serve, SOURCE_EVENTS: self._sources.events.serve}
 
-    def extend_api(self, sources: ApiSources) -> ApiSources:
-        return replace(sources, previewer=self._previews)
+    def api(self) -> ApiExtension:
+        return self._api

@@ -1,10 +1,9 @@
 """Adds task pools to the node, both where it is a home node and where it holds slots."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 from functools import partial
 
-from veil.api.sources import ApiSources
+from veil.api.extension import ApiExtension
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import Handler
 from veil.errors import NodeUnavailable
@@ -69,8 +68,8 @@ class TasksCapability(Capability):
     def protocols(self) -> Mapping[str, Handler]:
         return {TASK_NEWS: self._tasks.links.serve_news, TASKS: self._serve}
 
-    def extend_api(self, sources: ApiSources) -> ApiSources:
-        return replace(sources, writer=TaskWriter(sources.writer, self._tasks))
+    def api(self) -> ApiExtension:
+        return ApiExtension(wrap_writer=partial(TaskWriter, tasks=self._tasks))
 
     async def close(self) -> None:
         await self._tasks.close()

@@ -7,9 +7,8 @@ Unix milliseconds. ``counted_ms`` says up to when a machine's hours are known; o
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
-from veil.api.sources import ApiSources
+from veil.api.extension import ApiExtension
 from veil.base.types import Obj, PeerId, rfc3339
 from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden, Unavailable, VeilError
@@ -73,8 +72,8 @@ class UsageCapability(Capability):
     def protocols(self) -> Mapping[str, Handler]:
         return {STATEMENT: self._statements.serve, SUMS: self._serve_sums}
 
-    def extend_api(self, sources: ApiSources) -> ApiSources:
-        return replace(sources, usage=self)
+    def api(self) -> ApiExtension:
+        return ApiExtension(usage=self)
 
     async def close(self) -> None:
         try:

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from veil.api.extension import ApiExtension
 from veil.api.sources import ApiSources
 from veil.cluster.mesh.ports import Handler
 from veil.node.conditions.health import Condition
@@ -62,8 +63,12 @@ class Capability(Protocol):
         """Returns its conditions of the node. Each needs its line in docs/reference/conditions.md."""
         return ()
 
+    def api(self) -> ApiExtension:
+        """Returns what it adds to the API. Each route needs its line in :data:`veil.secrecy.access.table.ROUTES`."""
+        return ApiExtension()
+
     def extend_api(self, sources: ApiSources) -> ApiSources:
-        """Returns ``sources`` with those that it provides."""
+        """Returns ``sources`` with those that it provides. No feature has this method, because the sources reach every Secret."""
         return sources
 
     async def close(self) -> None:

@@ -59,7 +59,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         pids=pids,
     )
     for capability in capabilities:
-        sources = capability.extend_api(sources)
+        sources = capability.extend_api(sources).extended_by(capability.api())
     api = ApiServer(sources, state.access_log)
     console = ConsoleListener(
         settings,

@@ -99,5 +99,5 @@ def counted() -> dict[tuple[str, str], float]:
 
 async def test_a_time_that_is_none_leaves_the_other_figures(served: FakeNode) -> None:
     served.store.put(with_status(a_gitsource("shop"), lastSyncTime="soon", conditions=[{"type": "Ready", "status": "True"}]))
-    text = (await Metrics(served.store, list).read()).decode()
+    text = (await Metrics(served.store, list, extensions=served.sources.extensions).read()).decode()
     assert 'veil_gitsource_ready{gitsource="shop",namespace="default"} 1.0' in text

@@ -3,7 +3,6 @@
 import json
 import re
 from collections.abc import AsyncIterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -33,7 +32,7 @@ async def home(veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest
     monkeypatch.chdir(tmp_path)
     save(MANIFEST)
     async with a_home(NEW_CLUSTER.least_version) as node:
-        server = ApiServer(replace(served.sources, store=node.store, writer=node.writer), served.access_log)
+        server = ApiServer(served.sources_with(store=node.store, writer=node.writer), served.access_log)
         await server.listen_unix(socket := served.socket.with_name("home.sock"))
         write(tmp_path / "config", {"test": unix_config(socket)}, "test")
         yield node

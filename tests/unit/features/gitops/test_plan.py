@@ -7,6 +7,7 @@ import pytest
 
 from veil.api.field_managers import apply
 from veil.base.types import Obj
+from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.owned_fields import SYNC, as_applied
 from veil.features.gitops.owner import OWNER, Identity, is_owned, mark
 from veil.features.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan
@@ -39,7 +40,9 @@ def facts(wanted: Iterable[Obj], there: Iterable[Obj], inventory: dict[Identity,
     wanted_by_identity = {}
     for given in wanted:
         identity = named(given["metadata"]["name"])
-        shown = apply(live.get(identity), as_applied(given, ME, identity), manager=SYNC, force=True, now="")
+        shown = apply(
+            live.get(identity), as_applied(given, ME, identity), manager=SYNC, force=True, now="", own_managers=MANAGERS
+        )
         wanted_by_identity[identity] = DescribedObject(given, shown)
     return Facts(uid=ME, wanted=wanted_by_identity, live=live, inventory=inventory, **more)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from tests import waiting
-from tests.doubles.api import FakeWriter
+from tests.doubles.api import FakeWriter, verbs_of
 from tests.doubles.clocks import LoopClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.doubles.holders import ShownHolders, any_bound
@@ -17,7 +17,6 @@ from tests.unit.host.agent.host import SeededRandom
 from veil.api.kinds import BARE_POD, JOB, POD, TASKPOOL, Kind
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget
-from veil.api.verbs import Verbs
 from veil.base.identity import peer_id_text
 from veil.base.types import Generation, LogOptions, Obj, PeerId, ReplicaKey
 from veil.client.requests import MERGE
@@ -145,7 +144,7 @@ class PoolWorld:
         )
         self.tasks: TaskScheduler = TaskScheduler(home)
         self.sizing = PoolSizing(self.tasks.queues, home.clock, acts=home.acts, apply=self._resize)
-        self.verbs = Verbs(self.store, TaskWriter(self.chain, self.tasks), home.clock, self.random)
+        self.verbs = verbs_of(self.store, TaskWriter(self.chain, self.tasks), home.clock, self.random)
         self._running = asyncio.create_task(loop.run())
 
     async def stop(self) -> list[Obj]:

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from tests.doubles.api import verbs_of
 from tests.doubles.clocks import LoopClock
 from tests.unit.features.task_pools.pool_world import USER, target
 from tests.unit.node.world import SeededRandom
 from tests.unit.secrecy.objects.world import cluster
 from veil.api.kinds import KINDS
 from veil.api.targets import Options
-from veil.api.verbs import Verbs
 from veil.base.identity import peer_id_text
 from veil.cluster.mesh.ports import PeerState
 from veil.model.wire.nodes import NodeInfo
@@ -41,7 +41,7 @@ class Organisation:
     async def apply(self, manager, labels=None, **spec):
         metadata = {"name": "lab"} | ({"labels": labels} if labels else {})
         obj = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": metadata, "spec": spec}
-        verbs = Verbs(self.node.store, self.node.writer, LoopClock(), SeededRandom())
+        verbs = verbs_of(self.node.store, self.node.writer, LoopClock(), SeededRandom())
         await verbs.patch(
             USER,
             replace(target(NAMESPACE), namespace="", name="lab"),

@@ -13,7 +13,7 @@ from unittest.mock import AsyncMock, Mock, patch
 
 from msgspec.structs import replace
 
-from tests.doubles.api import FakeWriter
+from tests.doubles.api import FakeWriter, verbs_of
 from tests.unit.features.task_pools.pool_world import USER, pod_spec, target
 from tests.unit.node.world import HELLO
 from tests.unit.secrecy.access.whole_node import OWNER, SPACE, Whole, bound
@@ -21,7 +21,6 @@ from tests.unit.secrecy.placement.simulator.doubles import identity_of, key_epoc
 from veil.api.kinds import BARE_POD, KINDS, SECRET, TASKPOOL, WORKLOAD
 from veil.api.kubernetes.endpoints import endpoints
 from veil.api.targets import Options
-from veil.api.verbs import Verbs
 from veil.base.identity import Identity
 from veil.errors import VeilError
 from veil.features.task_pools.capability import TasksCapability
@@ -119,7 +118,7 @@ class AmongLiars(Whole):
         """Admits the object as the API does, and writes it to the chain."""
         writer, base = Mock(wraps=FakeWriter()), self.node.local
         self.world.store.delete(kind.stored, "default", name)
-        verbs = Verbs(self.world.store, writer, base.clock, base.random)
+        verbs = verbs_of(self.world.store, writer, base.clock, base.random)
         await verbs.create(USER, target(kind), {"metadata": {"name": name}, "spec": spec}, Options())
         parts = writer.apply.call_args.args[0].parts
         fields = {

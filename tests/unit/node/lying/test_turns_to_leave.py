@@ -5,14 +5,13 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from tests.doubles.api import FakeWriter
+from tests.doubles.api import FakeWriter, verbs_of
 from tests.unit.features.task_pools.pool_world import USER
 from tests.unit.node.lying.among_liars import HOME, RUNNING
 from tests.unit.node.world import HELLO
 from tests.unit.secrecy.access.whole_node import SPACE
 from veil.api.kinds import DISRUPTION_BUDGET, KUBERNETES_BUDGET
 from veil.api.targets import Options, RequestTarget
-from veil.api.verbs import Verbs
 from veil.base.types import ReplicaKey
 from veil.client.requests import MERGE
 from veil.cluster.mesh.ports import PeerState
@@ -88,7 +87,7 @@ async def test_budgets_that_an_older_release_stored_stay_count_and_can_be_writte
         store.put({"apiVersion": VERSION, "kind": KIND, "metadata": {"namespace": "default", "name": name}, "spec": spec})
     await world.node.state.reader.sync()
     assert await turns(world.host, 0) == ["DisruptionBudget"]
-    verbs = Verbs(store, writer, world.node.local.clock, world.node.local.random)
+    verbs = verbs_of(store, writer, world.node.local.clock, world.node.local.random)
     web, wrong = (RequestTarget(kind=KUBERNETES_BUDGET, namespace="default", name=name) for name in ("web", "wrong"))
     await verbs.delete(USER, wrong, Options(), {})
     await verbs.patch(USER, web, MERGE, {"metadata": {"annotations": {"a": "b"}}}, Options())

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 
 from msgspec.structs import replace
 
+from tests.doubles.api import verbs_of
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import ShownHolders
 from tests.unit.secrecy.objects.world import Node, World, cluster
@@ -90,8 +91,8 @@ class Home:
         self.writer = ClaimWriter(
             node.writer, store=node.store, projection=projection, contents=contents, mesh=node.mesh, acting=node.acting
         )
-        self.verbs = Verbs(node.store, self.writer, LoopClock(), SystemRandom())
-        self.plain = Verbs(node.store, node.writer, LoopClock(), SystemRandom())  # type: ignore[arg-type]
+        self.verbs = verbs_of(node.store, self.writer, LoopClock(), SystemRandom())
+        self.plain = verbs_of(node.store, node.writer, LoopClock(), SystemRandom())
         self.holders = ShownHolders()
         self.places = ClaimPlaces(
             node.store, projection, self.writer, self.holders, acts=lambda of: True, is_down=self.down.__contains__

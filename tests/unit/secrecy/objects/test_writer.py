@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 from eth_utils.address import to_checksum_address
 
-from tests.doubles.api import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, FakePreviewer, a_workload
+from tests.doubles.api import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, a_workload, features_api
 from tests.doubles.mesh.faults import Drop
 from tests.unit.secrecy.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
 from veil.base.identity import Identity, peer_id_text
-from veil.base.types import Address, Digest, Generation, Obj, Secret
+from veil.base.types import Address, Digest, Generation, Obj, Secret, SystemClock
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import WORKLOADS
@@ -490,7 +490,7 @@ def api_of(node: Any) -> ApiServer:
         logs=FakeLogs(),
         auditor=FakeAuditor(),
         drainer=FakeDrainer(),
-        previewer=FakePreviewer(),
+        extensions=features_api(node.store, node.writer, SystemClock()),
         execs=FakeExecs(),
     )
     return ApiServer(sources)

@@ -62,7 +62,7 @@ class BackupContext:
 
 
 class BackupSupervision:
-    """Implements :class:`veil.api.backups.BackupSource`. :meth:`sync` is level-triggered."""
+    """Implements :class:`veil.features.backups.api.BackupSource`. :meth:`sync` is level-triggered."""
 
     def __init__(
         self,

@@ -28,10 +28,7 @@ CLOSE_MAX_S = 30.0
 
 
 class Previews:
-    """Previews commits.
-
-    Implements :class:`veil.api.ports.Previewer`. ``socket`` is this node's API for people, ``folder`` for what is fetched.
-    """
+    """Previews commits. ``socket`` is this node's API for people, ``folder`` for what is fetched."""
 
     def __init__(
         self,
@@ -52,7 +49,7 @@ class Previews:
         self._slots = NamespaceSlots(AT_ONCE, "the preview")
 
     async def preview(self, namespace: str, name: str) -> Obj:
-        """Returns the preview that :class:`veil.api.ports.Previewer` describes.
+        """Returns the newest commit, and each object before and after it.
 
         The modules that read repositories are imported at the first preview.
         """

@@ -21,6 +21,8 @@ class SpecFinalizer:
     """Returns the object with or without the finalizer, as its spec asks."""
     terminating: Callable[[Obj, str], Obj]
     """Returns the object as it is shown while the finalizer delays its deletion. It also gets the present time."""
+    check_orphaning: Callable[[Obj], None]
+    """Raises Forbidden if the object cannot be deleted without its dependents."""
 
 
 SPEC_FINALIZERS: Mapping[str, SpecFinalizer] = {
@@ -29,6 +31,7 @@ SPEC_FINALIZERS: Mapping[str, SpecFinalizer] = {
         is_held=git_sources.is_held,
         with_finalizer=git_sources.with_finalizer,
         terminating=git_sources.terminating,
+        check_orphaning=git_sources.check_orphaning,
     ),
 }
 

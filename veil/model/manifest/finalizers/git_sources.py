@@ -5,7 +5,9 @@ is done. A person who takes it away ends the deletion at once, and what was appl
 """
 
 from veil.base.types import Obj, metadata_of
+from veil.errors import Forbidden
 from veil.model.manifest.finalizers.sync_state import SyncState, conditions
+from veil.model.manifest.withheld import withheld_from
 
 FINALIZER = "veil.dev/applied-objects"
 
@@ -16,6 +18,15 @@ _MESSAGE = "it is being deleted: a home node first removes the objects that were
 def is_held(spec: object) -> bool:
     """True if a GitSource with this spec waits for its objects when it is deleted."""
     return isinstance(spec, dict) and spec.get("deletionPolicy") == "Delete"
+
+
+def check_orphaning(source: Obj) -> None:
+    """Raises Forbidden if the source's deletion may remove what was applied from it."""
+    if is_held(source.get("spec")) or withheld_from(source):
+        raise Forbidden(
+            f"GitSource {source['metadata']['name']} may remove what was applied from it, so nothing was deleted",
+            hint="set its spec.deletionPolicy to Orphan on a home node, and delete it without --cascade=orphan",
+        )
 
 
 def with_finalizer(source: Obj) -> Obj:

@@ -9,11 +9,11 @@ from typing import Any, cast
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import admitted_with_data
 from tests.unit.node.world import SeededRandom
-from veil.api.backups import record_rules
 from veil.base.identity import Identity
 from veil.base.types import Obj, PeerId
 from veil.cluster.mesh.ports import Member, PeerState
 from veil.errors import MeshUnavailable, VeilError
+from veil.features.backups.api import record_rules
 from veil.features.backups.messages import BACKUP, BackupAnswer, BackupOrder
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S
 from veil.features.backups.node.jobs import BackupJobs

@@ -8,9 +8,9 @@ import pytest
 
 from tests.unit.features.backups.node.home import NEW, OLD, OLD_IDENTITY, BackupHome
 from tests.unit.node.world import World
-from veil.api.backups import record_rules
 from veil.base.types import Obj
 from veil.errors import Refused
+from veil.features.backups.api import record_rules
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S
 from veil.features.backups.node.leftovers import LEFT_S
 from veil.model.manifest.claims import address_of

@@ -6,10 +6,10 @@ from typing import Any, cast
 import pytest
 
 from tests.unit.features.backups.node.home import OLD, BackupHome
-from veil.api.backups import record_rules
-from veil.api.metrics.backups import backup_metrics
 from veil.cli.diagnosis.claim_notes import condition_of
 from veil.errors import ContainerFailed
+from veil.features.backups.api import record_rules
+from veil.features.backups.metrics import backup_metrics
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.features.backups.node.renewal import renew_rules
 from veil.model.manifest.kubernetes.volume_claims import KIND

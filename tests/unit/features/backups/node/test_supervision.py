@@ -5,9 +5,9 @@ from typing import Any, cast
 import pytest
 
 from tests.unit.features.backups.node.home import KEY, NEW, OLD, BackupHome
-from veil.api.backups import check_rules, record_rules
-from veil.api.metrics.backups import backup_metrics
 from veil.errors import Conflict, ContainerFailed
+from veil.features.backups.api import check_rules, record_rules
+from veil.features.backups.metrics import backup_metrics
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.features.backups.node.leftovers import LEFT_S
 from veil.features.backups.node.supervision import COPIES_AT_ONCE

@@ -2,6 +2,8 @@
 
 from collections.abc import Iterable
 
+from veil.api.extension import ApiExtension, WriteHooks
+from veil.api.kinds import Kind
 from veil.base.types import Obj
 from veil.cluster.channel.remarks import remark
 from veil.model.kube_rules.selectors import dig
@@ -10,6 +12,29 @@ from veil.model.manifest.withheld import withheld_from
 from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.compatibility import release_of
+
+
+def autoscaling_api(store: ObjectStore) -> ApiExtension:
+    """Returns the extension."""
+    return ApiExtension(writes=_ScaledWrites(store))
+
+
+class _ScaledWrites(WriteHooks):
+    def __init__(self, store: ObjectStore) -> None:
+        self._store = store
+
+    def complete(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
+        return with_count(new, live, self._store) if kind.scales else new
+
+    def warn_of_change(self, kind: Kind, sent: Obj, new: Obj, live: Obj | None) -> None:
+        if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
+            warn_of_count(sent, new, self._store)
+        if kind.stored == KIND:
+            warn_of_homes(new["metadata"]["namespace"], self._store)
+
+    def warn_of_apply(self, kind: Kind, applied: Obj, live: Obj) -> None:
+        if kind.scales:
+            warn_of_count(applied, live, self._store)
 
 
 def with_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:

@@ -2,8 +2,8 @@
 
 from tests.doubles.api import a_workload
 from tests.unit.node.world import World
-from veil.api.autoscaled import warn_of_homes, with_count
 from veil.cluster.channel.remarks import remarks_heard
+from veil.features.autoscaling.api import warn_of_homes, with_count
 from veil.model.manifest.autoscalers import KIND
 from veil.model.manifest.withheld import WITHHELD
 
