@@ -29,13 +29,13 @@ from veil.node.instances.replicas import (
 from veil.node.instances.reports import SHOWS_S
 from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
-from veil.node.parts.capability import refuse_repeats
 from veil.node.parts.forward_references import Duty
 from veil.node.peers.containers import REPORTS_REST_S
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
+from veil.node.ports.capability import refuse_repeats
 from veil.secrecy.objects.sweep import SWEEP_S
 
 log = logging.getLogger(__name__)

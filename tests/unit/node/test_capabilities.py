@@ -24,8 +24,8 @@ from veil.node.duties import Duties
 from veil.node.instances.replicas import desired_instances
 from veil.node.loop import Periodic
 from veil.node.parts import assembly
-from veil.node.parts.capability import Capability
 from veil.node.parts.forward_references import Duty
+from veil.node.ports.capability import Capability
 
 pytestmark = pytest.mark.looptime
 

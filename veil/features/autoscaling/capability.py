@@ -8,7 +8,8 @@ from veil.features.autoscaling.api import autoscaling_api
 from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 
 class AutoscalingCapability(Capability):

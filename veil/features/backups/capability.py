@@ -28,11 +28,12 @@ from veil.model.wire.objects import KINDS, namespace_id
 from veil.model.wire.policy import least_version_in
 from veil.model.wire.steering import place_of
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.parts.placement_and_hosting import PlacementAndHosting
+from veil.node.ports.capability import Capability
 from veil.secrecy.objects.claims.uses import workloads_using
 from veil.secrecy.objects.writer import ChainWriter
 from veil.secrecy.placement.gate.holders import data_holder

@@ -9,7 +9,8 @@ from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.previews import Previews
 from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 
 class GitOpsCapability(Capability):

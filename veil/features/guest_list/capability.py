@@ -28,7 +28,8 @@ from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.containers import container_status
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 from veil.secrecy.placement.reasons import NODE_LOST
 
 log = logging.getLogger(__name__)

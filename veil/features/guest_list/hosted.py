@@ -9,7 +9,7 @@ from veil.model.wire.peers.containers import CONTAINERS_MAX, ContainerReport
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.replicas import BoundTemplates
 from veil.node.instances.slot_rules import binding_of
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.placement.reasons import STARTING
 
 FINISHED_TASKS_MAX = 256

@@ -38,7 +38,7 @@ RECORDS = "pods"
 
 
 class PodHosting:
-    """Implements :class:`veil.node.parts.hosting.Hosting` in ``namespace``. It gives nothing of the cluster's machines."""
+    """Implements :class:`veil.node.ports.hosting.Hosting` in ``namespace``. It gives nothing of the cluster's machines."""
 
     slots = None
 

@@ -3,7 +3,8 @@
 from veil.api.extension import ApiExtension
 from veil.features.overview.cluster import ClusterOverview
 from veil.features.overview.datasets import ServedDatasets
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 
 class OverviewCapability(Capability):

@@ -15,7 +15,8 @@ from veil.model.store.objects import WatchEvent
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.placement.takeovers import OfferedPlaces
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 from veil.secrecy.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_workload
 

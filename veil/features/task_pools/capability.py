@@ -16,8 +16,9 @@ from veil.model.wire.compatibility import TASK_POOLS
 from veil.model.wire.objects import KINDS, namespace_id, object_id
 from veil.model.wire.peers.tasks import TASK_NEWS, TASKS
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.home_images import home_images
+from veil.node.ports.capability import Capability
 from veil.secrecy.placement.settings import PRESETS
 
 SYNC_S = 2.0

@@ -25,7 +25,8 @@ from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.presence import knows
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 log = logging.getLogger(__name__)
 

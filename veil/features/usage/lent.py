@@ -12,7 +12,7 @@ from veil.model.store.journal.usage import LENT, UsageMeter, UsageSpan
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import Resources
 from veil.node.guests import UNKNOWN
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 
 WRITE_MS = 30 * SECOND_MS
 """How often a steady load is written, and so how much of it a power cut can lose."""

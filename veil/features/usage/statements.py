@@ -10,7 +10,7 @@ from veil.features.usage.messages import StatementLine, StatementQuestion, Usage
 from veil.model.store.journal.usage import LENT, UsageMeter
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 
 CHANGES_MAX = 512
 """A statement ends after so many changes of the borrower's load."""

@@ -9,8 +9,9 @@ from veil.features.web_sites.directory import SiteDirectory, SiteHost
 from veil.host.services.state import Site
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.forward_references import Duty
+from veil.node.ports.capability import Capability
 
 SITES_S = 5.0
 """How soon an Ingress shows what the proxy reports. The loop has to poll, because such a report wakes nothing."""

@@ -13,9 +13,10 @@ from veil.node.homes.keeper import NamesKeeper
 from veil.node.homes.keys import HomeKeys
 from veil.node.homes.standby import ask_committee
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.forward_references import Duty
 from veil.node.peers.services import PERIOD_S
+from veil.node.ports.capability import Capability
 
 SYNC_S = 10.0
 LISTENING_S = 2.0

@@ -12,7 +12,8 @@ from veil.model.wire.codec import decode, encode
 from veil.model.wire.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
 from veil.model.wire.objects import namespace_id
 from veil.node.images.fetching import HomeSource
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 from veil.secrecy.placement.rules.eligibility import find_workload
 
 

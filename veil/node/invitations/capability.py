@@ -6,7 +6,8 @@ from veil.cluster.chain.organisations.council import council_of
 from veil.cluster.light_client.sources import sources_in
 from veil.node.founding.reception import Reception
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 SYNC_S = 3.0
 

@@ -7,8 +7,9 @@ from veil.api.sources import ApiSources
 from veil.node.lending.desk import LendingDesk
 from veil.node.lending.reclaiming import MEASURE_S, PERIOD_S, LendingNode, Reclaiming
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.machine_hosting import MachineHosting
+from veil.node.ports.capability import Capability
 
 
 class LendingCapability(Capability):

@@ -9,7 +9,8 @@ from veil.cluster.mesh.ports import Handler
 from veil.errors import Forbidden
 from veil.model.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 SYNC_S = 10.0
 

@@ -15,7 +15,7 @@ from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.placement.moves import MOVE_TURNS, TURNS_MAX, MoveVerdict, TurnsAnswer, TurnsQuestion
 from veil.node.moves.judge import anchored_budgets
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.placement.rules.eligibility import find_workload
 from veil.secrecy.placement.rules.ranking import shard_of
 

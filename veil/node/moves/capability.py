@@ -8,7 +8,8 @@ from veil.model.wire.placement.moves import MOVE_TURNS
 from veil.node.loop import Periodic
 from veil.node.moves.asking import TurnRequests
 from veil.node.moves.judge import TurnJudge
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 ASK_S = 1.0
 STATUS_S = 15.0

@@ -30,7 +30,7 @@ from veil.model.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuest
 from veil.model.wire.placement.rounds import Leaf
 from veil.node.instances.location import replica_of
 from veil.node.instances.replicas import instances_of
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.objects import revisions
 
 

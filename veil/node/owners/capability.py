@@ -3,7 +3,8 @@
 from veil.model.manifest.schemas import ANCHORED_KINDS
 from veil.node.loop import Periodic
 from veil.node.owners.collector import GarbageCollector
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 SYNC_S = 10.0
 REST_S = 0.2

@@ -2,5 +2,5 @@
 
 Each module has one frozen dataclass and one function that makes it from those before it. :mod:`veil.node.parts.assembly` calls
 them in order, and :mod:`veil.node.parts.forward_references` lists every case in which a part needs a later one. The assembly also
-lists the capabilities (:mod:`veil.node.parts.capability`), which are made from these parts.
+lists the capabilities (:mod:`veil.node.ports.capability`), which are made from these parts.
 """

@@ -20,10 +20,10 @@ from veil.node.lending.capability import LendingCapability
 from veil.node.light_clients.capability import LightClientsCapability
 from veil.node.moves.capability import MovesCapability
 from veil.node.owners.capability import OwnersCapability
-from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.chain_writers import make_chain_writers
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.key_epochs import make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
@@ -31,6 +31,7 @@ from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.placement_and_hosting import make_placement_and_hosting
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.service_routing import make_service_routing
+from veil.node.ports.capability import Capability, refuse_repeats
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.signin.capability import SignInCapability

@@ -18,13 +18,13 @@ from veil.node.conditions.readiness import Readiness
 from veil.node.conditions.standstill import blocks_come, standstill_facts
 from veil.node.epochs.facts import epoch_facts
 from veil.node.events.nodes import NodeEvents
-from veil.node.parts.capability import Capability, refuse_repeats
 from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.placement_and_hosting import PlacementAndHosting
 from veil.node.parts.service_routing import ServiceRouting
+from veil.node.ports.capability import Capability, refuse_repeats
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -11,11 +11,12 @@ from veil.model.wire.objects import namespace_id
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
-from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.ports.capability import Capability
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
 

@@ -90,7 +90,7 @@ def _slot_node(
 
 
 class MachineHosting:
-    """Implements :class:`veil.node.parts.hosting.Hosting` with a container runtime, as the operator's settings allow."""
+    """Implements :class:`veil.node.ports.hosting.Hosting` with a container runtime, as the operator's settings allow."""
 
     def __init__(
         self, local: LocalResources, runtime: Runtime, state: ClusterState, images: AllowedImages, forward: ForwardReferences

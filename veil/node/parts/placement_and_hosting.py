@@ -19,10 +19,10 @@ from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
 from veil.node.instances.updated_objects import UpdatedObjects
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.forward_references import ForwardReferences
-from veil.node.parts.hosting import Hosting
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.machine_hosting import MachineHosting
+from veil.node.ports.hosting import Hosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
 from veil.secrecy.placement.rules.policies import OWNER, Traits

@@ -12,8 +12,9 @@ from veil.node.conditions.health import Condition
 from veil.node.epochs.budget import limit_by
 from veil.node.epochs.keeper import SHARE_LOST
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.peers.member import LocalMember
+from veil.node.ports.capability import Capability
 from veil.node.renewal.ports import OwnKeys
 from veil.node.renewal.renewer import SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL

@@ -10,7 +10,8 @@ from veil.base.types import Address
 from veil.cluster.mesh.ports import Handler
 from veil.errors import Unavailable
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 from veil.node.roles.organisation import OwnOrganisation
 from veil.node.roles.sharing import ROLES, RoleSharing
 from veil.secrecy.access.authorizer import Authorizer, RolesInEffect

@@ -7,7 +7,8 @@ from functools import cached_property
 from veil.api.signin.sign_ins import UPKEEP_S, SignIns
 from veil.api.sources import ApiSources
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 
 
 class SignInCapability(Capability):

@@ -7,7 +7,8 @@ from veil.cluster.mesh.ports import Handler
 from veil.model.wire.peers.updates import OBJECT_KEYS
 from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.loop import Periodic
-from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.capability import Capability
 from veil.node.updates.fetching import UpdateFetcher
 from veil.node.updates.giving import KeyGiver
 from veil.node.updates.keeper import DepositKeeper

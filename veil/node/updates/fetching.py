@@ -15,7 +15,7 @@ from veil.model.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit
 from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.forward_references import Duty
 from veil.secrecy.placement.log.leaves import key_of
 

@@ -22,7 +22,7 @@ from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
 from veil.node.homes.shared_box import lock_box
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.objects import revisions
 from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.log.leaves import key_of

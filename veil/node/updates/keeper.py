@@ -16,7 +16,7 @@ from veil.model.wire.objects import KINDS
 from veil.model.wire.peers.updates import KEYS_DEPOSIT, STANDBY_KEYS, KeysDeposit, ObjectKeysQuestion
 from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import alive_among
-from veil.node.parts.capability import CoreParts
+from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload
 
 FOLDER = "standby-keys"
