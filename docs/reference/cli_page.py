@@ -8,7 +8,7 @@ from typing import NamedTuple
 import click
 
 from docs.reference.markdown import MADE, cell
-from veil.cli.main import SECTIONS, veil
+from veil.cli.main import sections, veil
 
 SHARED_FROM = 4
 """An option that this many commands describe alike is explained once."""
@@ -53,11 +53,11 @@ class OptionHelp(NamedTuple):
 
 def page() -> str:
     root = click.Context(veil, info_name="veil", **veil.context_settings)
-    sections = {title: [one for name in names for one in _with_those_below(root, name)] for title, names in SECTIONS.items()}
-    shared = _shared([context for contexts in sections.values() for context in contexts])
+    by_title = {title: [one for name in names for one in _with_those_below(root, name)] for title, names in sections().items()}
+    shared = _shared([context for contexts in by_title.values() for context in contexts])
     lines = [INTRODUCTION, "## Shared options", "", "| option | meaning |", "|---|---|"]
     lines += [*(f"| `{cell(option.names)}` | {cell(option.text)} |" for option in shared), ""]
-    for title, contexts in sections.items():
+    for title, contexts in by_title.items():
         lines += [f"## {title}", "", *(line for context in contexts for line in _command(context, shared))]
     return "\n".join(lines)
 

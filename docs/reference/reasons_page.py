@@ -1,17 +1,8 @@
 """Makes the page that explains each reason, and the table that lists them, from what `veil why` shows."""
 
 from docs.reference.markdown import MADE, anchor, prose
-from veil.cli.diagnosis.explanations import (
-    EXPLANATIONS,
-    autoscalers,
-    backups,
-    clusters,
-    gitops,
-    instances,
-    keys,
-    network,
-    placement,
-)
+from veil.cli.diagnosis.explanations import EXPLANATIONS, instances, keys, network, placement
+from veil.features import modules_named
 
 INTRODUCTION = f"[Conditions](conditions.md) and events name these reasons. {MADE} `veil why --reason REASON` shows the same."
 
@@ -38,19 +29,21 @@ def index() -> list[list[str]]:
 
 
 def _by_subject() -> dict[str, list[str]]:
-    """Each reason stands under one subject."""
+    """Each reason stands under one subject. A feature's subject takes the place that is kept for it, or else follows."""
     waiting = {reason for reason in placement.NOT_FINAL if reason.startswith("WaitingFor")}
     subjects = {
         "A replica waits for a node": {*placement.PLACING},
         "A replica does not run": {*instances.RUNNING, *instances.HELD, *waiting},
         "Service": {*network.SERVICES},
-        "Ingress": {*network.SITES},
-        "GitSource": {*gitops.SOURCES},
-        "HorizontalPodAutoscaler": {*autoscalers.AUTOSCALERS},
-        "Backups of a claim": {*backups.BACKUPS},
+        "Ingress": set(),
+        "GitSource": set(),
+        "HorizontalPodAutoscaler": set(),
+        "Backups of a claim": set(),
         "Renewal of the keys": {*keys.RENEWAL},
-        "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
+        "A member that is a Kubernetes cluster": set(),
         "Inside a placement round, in logs": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }
+    for feature in modules_named("explanations"):
+        subjects[feature.SUBJECT] = {*feature.REASONS}
     subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())
     return {subject: sorted(reasons) for subject, reasons in subjects.items()}

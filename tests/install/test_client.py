@@ -13,7 +13,7 @@ import pytest
 from tests.install.environments import CONSTRAINTS, PYTHONS, ROOT, Environment, interpreter, untested
 from tests.oidc.office import open_office
 from tests.oidc.provider import ADA, running_provider
-from veil.cli.main import SECTIONS
+from veil.cli.main import sections
 from veil.client.authorities import fingerprint_of
 
 CLIENT_MB = 260
@@ -72,7 +72,7 @@ async def test_it_signs_in_and_applies(version: str, pipx: Path, tmp_path_factor
             await veil("apply -f manifests/hello.yaml")
             assert re.search("^hello ", await veil("get workloads"), re.M)
             await veil("logout")
-            for name in (name for commands in SECTIONS.values() for name in commands if version == PYTHONS[0]):
+            for name in (name for commands in sections().values() for name in commands if version == PYTHONS[0]):
                 assert "Usage: " in await veil(f"help {name}")
             for words in FOR_NODES:
                 assert "only Veil's client is installed" in await veil(f"{words} --dir {home}/node", code=1), words

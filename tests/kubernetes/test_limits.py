@@ -8,9 +8,9 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.unit.features.kubernetes_member.objects.instances import HERE, container, pod_of, rendered
 from veil.base.settings.groups import KubernetesSettings
 from veil.base.types import Figures, Obj
-from veil.cli.diagnosis import cluster_checks
-from veil.cli.diagnosis.node_checks import Level
+from veil.client.command_line.check_results import Level
 from veil.errors import Forbidden, InvalidInput
+from veil.features.kubernetes_member import runtime_checks
 from veil.features.kubernetes_member.kinds import PODS, QUOTAS
 from veil.features.kubernetes_member.namespace import KubernetesNamespace
 from veil.features.kubernetes_member.network.pod_network import pod_network
@@ -51,7 +51,7 @@ async def restrict(given: GivenNamespace, namespace: KubernetesNamespace, limits
 
 
 async def doctor(namespace: KubernetesNamespace) -> dict[str, Level]:
-    found = cluster_checks.of_namespace(namespace, namespace.name, SETTINGS)
+    found = runtime_checks.of_namespace(namespace, namespace.name, SETTINGS)
     return {one.check: one.level async for one in found if one.level is not Level.OK and one.check not in ("owner", "guard")}
 
 

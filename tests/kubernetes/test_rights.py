@@ -6,8 +6,8 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
 from veil.base.settings.groups import KubernetesSettings
 from veil.base.types import Obj
-from veil.cli.diagnosis import cluster_checks
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
+from veil.features.kubernetes_member import runtime_checks
 from veil.features.kubernetes_member.installation import InstallationCheck
 from veil.features.kubernetes_member.kinds import SECRETS
 from veil.features.kubernetes_member.marks import OWNER_NAME
@@ -28,7 +28,7 @@ async def give_role(given: GivenNamespace, namespace: KubernetesNamespace, rules
 
 async def doctor(given: GivenNamespace, settings: KubernetesSettings = SETTINGS) -> list[CheckResult]:
     """Returns what is not well."""
-    return [one for one in await cluster_checks.findings(settings, lambda: given.config) if one.level is not Level.OK]
+    return [one for one in await runtime_checks.of_cluster(settings, lambda: given.config) if one.level is not Level.OK]
 
 
 async def test_the_charts_role_and_quota_are_enough(given: GivenNamespace, namespace: KubernetesNamespace) -> None:
@@ -77,5 +77,5 @@ async def test_a_priority_class_that_is_missing_or_wrong_comes_with_its_command(
 
 async def test_an_api_server_that_is_away_is_a_result(given: GivenNamespace) -> None:
     away = replace(given.config, server=given.config.server.replace(":6443", ":6444"))
-    (result,) = await cluster_checks.findings(SETTINGS, lambda: away)
+    (result,) = await runtime_checks.of_cluster(SETTINGS, lambda: away)
     assert (result.check, result.level) == ("runtime", Level.FAIL)

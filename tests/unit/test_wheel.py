@@ -15,7 +15,7 @@ import pytest
 from hatchling.builders.wheel import WheelBuilder
 
 from veil import __version__
-from veil.cli.main import SECTIONS, run
+from veil.cli.main import run, sections
 from veil.cli.nodes.concrete_wheel import fetching
 from veil.errors import ConfigInvalid
 from veil.secrecy.fhe.evaluation import installed
@@ -93,8 +93,8 @@ def test_the_clients_wheel_has_all_files_and_its_commands_import_no_library_of_a
     assert {"libp2p", "grpc"} <= missing
     graph = grimp.build_graph("veil", include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None)
     for section in ("Run workloads", "See what happens", "Sign in"):
-        for module, _ in SECTIONS[section].values():
-            assert not graph.find_upstream_modules(f"veil.cli.{module}") & missing, module
+        for module, _ in sections()[section].values():
+            assert not graph.find_upstream_modules(module) & missing, module
 
 
 def test_concrete_is_pinned_as_it_is_tested() -> None:

@@ -2,7 +2,7 @@
 
 import click
 
-from veil.cli.usage_errors import no_such_command
+from veil.client.command_line.usage_errors import no_such_command
 
 
 @click.command()

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
+from types import ModuleType
 
 import click
 
@@ -36,18 +37,14 @@ SECTIONS = {
         "annotate": ("objects.annotate", "set or remove annotations"),
         "rollout": ("instances.rollout", "roll out a new template, follow it, undo it"),
         "restart": ("instances.restart", "restart an instance on its node"),
-        "backup": ("objects.claims.backup", "list a claim's backups, or make one now"),
-        "restore": ("objects.claims.restore", "replace a claim's data with a backup"),
         "undelete": ("objects.claims.undelete", "take the data of a deleted claim back"),
         "discard": ("objects.claims.discard", "let a new claim start without the old data"),
         "convert": ("objects.convert", "turn a compose file into manifests"),
-        "gitops": ("gitops", "follow Git repositories"),
     },
     "See what happens": {
         "why": ("diagnosis.why", "explain why something waits, and what to do"),
         "logs": ("instances.logs", "print the logs of an instance or a workload"),
         "top": ("instances.top", "show the CPU and memory that instances use"),
-        "usage": ("instances.usage", "add up the hours that you lent and borrowed"),
         "wait": ("objects.wait", "wait for a condition or a deletion"),
         "exec": ("instances.exec", "run a command in a container"),
         "cp": ("instances.cp", "copy files to and from containers"),
@@ -94,7 +91,10 @@ SECTIONS = {
         "help": ("help", "show the help of a command"),
     },
 }
-"""The headings of `veil --help`. Each command has its module below ``veil.cli``, and its line in the list."""
+"""The headings of `veil --help`. Each command has its module below ``veil.cli``, and its line in the list.
+
+The commands of features are not here: :func:`sections` adds them.
+"""
 
 _MODULES = {name: module for commands in SECTIONS.values() for name, (module, _) in commands.items()}
 _OLD_NAMES = {"cluster": "registry.registry", "role": "registry.role", "rights": "registry.rights"}
@@ -105,20 +105,49 @@ COLLECT_AFTER = 50_000
 """How many new objects start Python's collector. Most commands end before that, and their imports make no garbage."""
 
 
+def sections() -> dict[str, dict[str, tuple[str, str]]]:
+    """Returns all commands by heading, those of the features too. Each has its module's full name, and its line in the list."""
+    from veil.features import modules_named
+
+    features = modules_named("commands")
+    listed: dict[str, dict[str, tuple[str, str]]] = {title: {} for title in SECTIONS}
+    for title, commands in SECTIONS.items():
+        for name, (module, text) in commands.items():
+            listed[title][name] = (f"veil.cli.{module}", text)
+            for feature in features:
+                if name == feature.AFTER:
+                    listed[title] |= _commands_of(feature)
+    return listed
+
+
+def _commands_of(feature: ModuleType) -> dict[str, tuple[str, str]]:
+    return {name: (f"{feature.__name__}.{name.replace('-', '_')}", text) for name, text in feature.COMMANDS.items()}
+
+
+def _module_of(name: str) -> str | None:
+    """Returns the full name of a command's module. It looks at the features last, so that other commands import none."""
+    if module := _MODULES.get(name) or _OLD_NAMES.get(name):
+        return f"veil.cli.{module}"
+    for commands in sections().values():
+        if name in commands:
+            return commands[name][0]
+    return None
+
+
 class Commands(CommandGroup):
     """Imports a command when it is used. The command has the name of its module."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(_MODULES)
+        return [name for commands in sections().values() for name in commands]
 
     def old_names(self) -> list[str]:
         return list(_OLD_NAMES)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        module = _MODULES.get(cmd_name) or _OLD_NAMES.get(cmd_name)
+        module = _module_of(cmd_name)
         if module is None:
             return None
-        command: click.Command = getattr(import_module(f"veil.cli.{module}"), module.rpartition(".")[2])
+        command: click.Command = getattr(import_module(module), module.rpartition(".")[2])
         return command
 
     def invoke(self, ctx: click.Context) -> object:
@@ -130,8 +159,8 @@ class Commands(CommandGroup):
             raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, _MODULES))
-        for title, commands in SECTIONS.items():
+        width = max(map(len, self.list_commands(ctx)))
+        for title, commands in sections().items():
             with formatter.section(title):
                 formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
 
@@ -158,7 +187,7 @@ def run(arguments: Sequence[str]) -> int:
         click.echo(error.format_message())
         return 0
     except click.UsageError as error:
-        from veil.cli.usage_errors import to_veil_error
+        from veil.client.command_line.usage_errors import to_veil_error
 
         print_error(to_veil_error(error))
         return ConfigInvalid.exit_code

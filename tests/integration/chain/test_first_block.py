@@ -12,7 +12,7 @@ from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.deployed import Deployed
 from veil.base.settings.loading import write_settings
 from veil.cli.diagnosis import local_checks
-from veil.cli.diagnosis.node_checks import Level
+from veil.client.command_line.check_results import Level
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.events.first_block import REQUESTS_MAX, check_first_block
 from veil.cluster.chain.events.history import read_registry

@@ -25,8 +25,8 @@ from tests.unit.features.gitops.memory_commit import MemoryCommit, config, flux
 from veil.base.confinement import jail
 from veil.base.outbound.hosts import Hosts
 from veil.base.types import Obj, Secret
-from veil.cli.diagnosis.local_checks import render_finding
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
+from veil.features.gitops.checks import render_finding
 from veil.features.gitops.fetch.downloads import Downloads
 from veil.features.gitops.fetch.refs import ResolvedRef
 from veil.features.gitops.fetch.rendering import BuildScope, render

@@ -19,7 +19,7 @@ from tests.waiting import until
 from veil.base.settings.loading import write_settings
 from veil.base.settings.node import NodeSettings
 from veil.cli.diagnosis import container_checks
-from veil.cli.diagnosis.node_checks import Level
+from veil.client.command_line.check_results import Level
 from veil.errors import ContainerFailed
 from veil.host.agent.machine.capacity import SYSTEM_RESERVE
 from veil.host.agent.machine.own_use import OwnUse

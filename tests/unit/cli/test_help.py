@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.cli.invocation import Ran
 from veil import __version__
-from veil.cli.main import SECTIONS, run, veil
+from veil.cli.main import run, sections, veil
 
 SHORT_HELP_MAX = 45
 MOST_USED = ("apply", "get", "describe", "logs", "why", "delete", "exec", "scale", "rollout status", "port-forward")
@@ -35,7 +35,7 @@ def contexts(context: click.Context | None = None) -> Iterator[click.Context]:
 
 
 def test_every_command_has_one_whole_line_in_its_list() -> None:
-    listed = {name: text for commands in SECTIONS.values() for name, (_, text) in commands.items()}
+    listed = {name: text for commands in sections().values() for name, (_, text) in commands.items()}
     for context in contexts():
         if context.parent is not None:
             name = str(context.info_name)

@@ -19,21 +19,29 @@ def test_nothing_heavy_is_imported_for_the_common_verbs(modules: str) -> None:
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.parametrize("words", [("get", "--help"), ("--help",)])
+def test_only_the_list_of_commands_looks_at_features_and_reads_only_their_lines(words: tuple[str, ...]) -> None:
+    code = f"import sys; from veil.cli.main import run; run({words!r}); print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.splitlines()[-1]
+    of_features = [name.split(".")[3:] for name in loaded.split() if name.startswith("veil.features")]
+    assert {".".join(inner) for inner in of_features} == ({"", "commands"} if words == ("--help",) else set())
+
+
 def test_every_verb_and_group_is_there_and_has_help() -> None:
     from click.testing import CliRunner
 
-    from veil.cli.main import SECTIONS, veil
+    from veil.cli.main import sections, veil
 
     listed = CliRunner().invoke(veil, ["--help"])
     assert listed.exit_code == 0
-    names = [name for commands in SECTIONS.values() for name in commands]
+    names = [name for commands in sections().values() for name in commands]
     for name in names:
         assert name in listed.output
         shown = CliRunner().invoke(veil, [name, "--help"])
         assert (shown.exit_code, "Usage:" in shown.output) == (0, True)
     groups = {"dev", "node", "key", "evaluator", "image", "policy", "registry", "dispute", "gitops", "namespace", "rollout"}
     assert groups <= set(names)
-    assert all(f"{title}:" in listed.output.splitlines() for title in SECTIONS)
+    assert all(f"{title}:" in listed.output.splitlines() for title in sections())
 
 
 def test_a_valid_manifest_is_checked_by_jsonschema_and_needs_no_cryptography() -> None:

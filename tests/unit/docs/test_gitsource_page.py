@@ -6,7 +6,7 @@ from pathlib import Path
 import yaml
 
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause
-from veil.cli.gitops import gitops
+from veil.features.gitops.commands.gitops import gitops
 from veil.model.manifest.validation.validate import read
 
 ROOT = Path(__file__).parents[3]

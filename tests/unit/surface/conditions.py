@@ -6,6 +6,7 @@ A word counts when docs/reference/conditions.md names it and the code still says
 import re
 from pathlib import Path
 
+from tests.unit.features.sides import is_for_command_line
 from tests.unit.node.conditions.table import health_of
 from tests.unit.surface.entries import Entries, Name, facts
 from veil.cli.diagnosis.explanations import EXPLANATIONS
@@ -31,5 +32,6 @@ def _documented() -> set[str]:
 
 
 def _said() -> set[str]:
-    sources = (path.read_text() for part in SPEAKERS for path in (ROOT / "veil" / part).rglob("*.py"))
+    paths = [path.relative_to(ROOT) for part in SPEAKERS for path in (ROOT / "veil" / part).rglob("*.py")]
+    sources = ((ROOT / path).read_text() for path in paths if not is_for_command_line(path))
     return {word for source in sources for word in re.findall(r'"([A-Z][a-z]\w+)"', source)}

@@ -17,8 +17,8 @@ from veil.client.kubeconfig import write
 from veil.model.manifest.kubernetes.volume_claims import KIND
 
 PAUSES = (
-    "cli.objects.claims.backup.POLL_S",
-    "cli.objects.claims.restore.POLL_S",
+    "features.backups.commands.backup.POLL_S",
+    "features.backups.commands.restore.POLL_S",
     "features.backups.node.orders.POLL_S",
     "features.backups.node.restores.POLL_S",
 )

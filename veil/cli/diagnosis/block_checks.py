@@ -5,8 +5,8 @@ Other checks miss a standstill: without new blocks the endpoint still answers, a
 
 from collections.abc import Iterator
 
-from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kinds import NODES
 from veil.client.requests import Call
 from veil.errors import Forbidden, NotFound

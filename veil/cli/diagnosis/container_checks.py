@@ -14,7 +14,7 @@ from pathlib import Path
 from veil.base.processes import subprocesses
 from veil.base.settings.loading import load_settings
 from veil.cli.diagnosis.kernels import kernel_advice
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.errors import ConfigInvalid, RuntimeUnavailable
 from veil.host.runtime.classes import RUNC, only_own_kernels
 from veil.host.runtime.containerd.isolation import apparmor

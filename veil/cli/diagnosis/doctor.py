@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.output import columns, dump
 from veil.errors import Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError

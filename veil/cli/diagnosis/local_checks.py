@@ -19,8 +19,8 @@ from veil.base.identity import Identity, peer_id_text
 from veil.base.settings.loading import ENV_FILE, env_lines, load_settings
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Address
-from veil.cli.diagnosis import cluster_checks, quota_checks, route_checks, view_checks
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.cli.diagnosis import quota_checks, route_checks, view_checks
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.endpoints import finality
 from veil.cluster.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.cluster.chain.events.first_block import check_first_block
@@ -28,8 +28,7 @@ from veil.cluster.light_client.sources import reads_through_seats
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
-from veil.features.gitops.render.install import PINNED
-from veil.features.gitops.render.programs import RenderPrograms
+from veil.features import modules_named
 from veil.host.lending.stored import read_terms
 from veil.host.runtime.sockets import unreachable_error
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
@@ -65,7 +64,8 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     yield from view_checks.findings(settings)
     yield from route_checks.findings(settings)
     yield _evaluator()
-    yield render_finding(RenderPrograms())
+    for feature in modules_named("checks"):
+        yield from feature.findings(settings)
 
 
 def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
@@ -210,9 +210,10 @@ def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
     if settings.runtime == "process":
         yield CheckResult("runtime", Level.WARN, "the driver process isolates nothing", "use containerd in production")
         return
-    if settings.runtime == "kubernetes":
-        yield from asyncio.run(cluster_checks.findings(settings.kubernetes))
-        return
+    for feature in modules_named("runtime_checks"):
+        if settings.runtime == feature.RUNTIME:
+            yield from feature.findings(settings)
+            return
     path, service, setting = {
         "containerd": (settings.containerd_socket, "containerd", "VEIL_CONTAINERD_SOCKET"),
         "docker": (settings.docker_socket, "the Docker API", "VEIL_DOCKER_SOCKET"),
@@ -239,19 +240,3 @@ def _evaluator() -> CheckResult:
             "evaluator", Level.WARN, "the kernel is not compiled, so this node evaluates slowly", f"run `{installed.INSTALL}`"
         )
     return CheckResult("evaluator", Level.OK, "installed")
-
-
-def render_finding(programs: RenderPrograms) -> CheckResult:
-    """Starts kustomize, helm and sops as a sync does. A GitSource that needs a missing one says so in its status."""
-    try:
-        versions = {name: programs.checked_version(name) for name in PINNED if programs.has(name)}
-    except VeilError as error:
-        return CheckResult("gitops", Level.WARN, error.message, error.hint)
-    for name, version in versions.items():
-        if version != PINNED[name].version:
-            text = f"{name} is {version}, not {PINNED[name].version}: other home nodes may render other objects"
-            return CheckResult("gitops", Level.WARN, text, "run `veil gitops install`")
-    if missing := [name for name in PINNED if name not in versions]:
-        text = f"{', '.join(missing)}: not installed, and only needed for GitSources (`veil gitops install`)"
-        return CheckResult("gitops", Level.OK, text)
-    return CheckResult("gitops", Level.OK, f"{', '.join(PINNED)}: installed, and start confined")

@@ -5,37 +5,17 @@ operator. Only the node that is asked has its own conditions, so the Node object
 """
 
 from collections.abc import Iterator, Sequence
-from enum import StrEnum
-from typing import NamedTuple
 
 from veil.base.types import Obj
 from veil.cli.diagnosis.dealer_checks import of_dealers
 from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
+from veil.client.command_line.check_results import ADD_RIGHT, SEE_GUARD, CheckResult, Level
 from veil.cluster.chain.endpoints import finality
 from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid, Untrusted
 from veil.model.manifest.values.conditions import StatusCondition, conditions_of
 from veil.model.wire.compatibility import release_of
 from veil.model.wire.released import sentences
-
-
-class Level(StrEnum):
-    """Says how a check ended. ``warn`` means that it works but needs attention, and ``fail`` that something does not work."""
-
-    OK = "ok"
-    WARN = "warn"
-    FAIL = "fail"
-
-
-class CheckResult(NamedTuple):
-    """Holds the result of one check. ``untrusted`` means that a part is not what it claims to be, rather than down."""
-
-    check: str
-    level: Level
-    message: str
-    todo: str = ""
-    untrusted: bool = False
-
 
 ADVICE = {
     "Registered": "have the node registered and approved",
@@ -81,9 +61,9 @@ ADVICE = {
     "policy trust-signer` was run. Until then this node accepts no replicas",
     "OnDuty": "wait until its hours (VEIL_HOURS) begin, or change them; meanwhile others run its replicas",
     "RuntimeReady": "start containerd; check VEIL_CONTAINERD_SOCKET and that the node may open it",
-    "RightsGiven": "have an administrator add the right to the Role veil, or run `helm upgrade` with the chart of this version",
+    "RightsGiven": ADD_RIGHT,
     "RoomHeld": "run `veil doctor` in the node's pod, and `kubectl describe pods --selector veil.dev/role=placeholder`",
-    "Guarded": "see `kubectl describe deployment veil-guard` and its pods' log; `helm upgrade` makes it again",
+    "Guarded": SEE_GUARD,
     "Working": "see the node's log for the whole error, and report it; the node keeps running and tries again",
     "ControllersRunning": "see controllers.log in the node's directory",
     "Reachable": "is the node running, and does its machine reach this one?",

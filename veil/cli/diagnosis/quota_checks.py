@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from veil.base.identity import peer_id_text
 from veil.base.settings.node import NodeSettings
 from veil.base.types import PeerId
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.mesh.blobs import pushed_files
 from veil.cluster.mesh.part_files import part_kind
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from veil.base.outbound.routes import ROUTES, routes
 from veil.base.settings.node import NodeSettings
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.host.agent.network.networks import bridge_name, interfaces
 from veil.host.agent.network.own_block import routes_into
 

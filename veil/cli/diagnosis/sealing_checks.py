@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.command_line.command_client import policy_spec
 from veil.model.wire.compatibility import SEALED_BY_DEFAULT, release_of
 

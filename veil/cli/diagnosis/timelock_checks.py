@@ -6,8 +6,8 @@ from pathlib import Path
 
 from veil.base.settings.loading import load_settings
 from veil.base.types import Address
-from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.superseded import superseded
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.governance import upgrades
 from veil.cluster.chain.governance.time_to_leave import safe_delay_s, too_short

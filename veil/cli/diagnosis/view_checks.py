@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from veil.base.settings.node import NodeSettings
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.host.runtime.classes import RUNC
 from veil.host.runtime.containerd.isolation.answers import GUESTS_READ, why_unanswered
 from veil.node.lending.exposure import exposures

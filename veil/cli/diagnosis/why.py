@@ -12,12 +12,12 @@ import click
 
 from veil.base.types import Obj
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
-from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.diagnosis.platforms import image_notes, program_notes
 from veil.cli.instance_names import instance_called
 from veil.client.command_line.connection import NodeConnection, namespace_option
 from veil.client.command_line.examples import examples
 from veil.client.command_line.output import dump
+from veil.features import modules_named
 from veil.model.manifest.values.conditions import StatusCondition, conditions_of, find_condition
 from veil.model.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT, standstill_condition
 
@@ -308,7 +308,10 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause is Cause.NONE_FITS:
         placement = _placement_of(client, where, diagnosis)
         nodes = client.list(NODES)["items"]
-        return diagnosis._replace(notes=(*apart_notes(placement, nodes), *cluster_notes(nodes)))
+        notes = list(apart_notes(placement, nodes))
+        for feature in modules_named("room_notes"):
+            notes += feature.room_notes(nodes)
+        return diagnosis._replace(notes=tuple(notes))
     if diagnosis.cause is Cause.LEAVE_NEEDED:
         placement = _placement_of(client, where, diagnosis)
         owner = _owner_of(client, where)
@@ -410,7 +413,6 @@ def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis
 
     The replica's own status says only that its data is not available.
     """
-    from veil.cli.diagnosis.backup_notes import backup_notes
     from veil.cli.diagnosis.claim_notes import condition_of, waiting_notes
     from veil.client.kinds import CLAIMS, INSTANCES, NODES
     from veil.model.manifest.claims import claims_in
@@ -422,8 +424,10 @@ def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis
     if diagnosis.reason == "WaitingForClaim":
         return diagnosis._replace(notes=tuple(waiting_notes(claims)))
     replica = (client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}})["spec"].get("replica", 0)
-    notes = data_notes(workload, replica, client.list(NODES)["items"])
-    return diagnosis._replace(notes=(*notes, *backup_notes(workload, replica, claims)))
+    notes = list(data_notes(workload, replica, client.list(NODES)["items"]))
+    for feature in modules_named("claim_notes"):
+        notes += feature.claim_notes(workload, replica, claims)
+    return diagnosis._replace(notes=tuple(notes))
 
 
 def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:

@@ -6,8 +6,8 @@ from contextlib import suppress
 import msgspec
 
 from veil.base.types import Obj
-from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kinds import CLAIMS, CRONJOBS, GITSOURCES, GROUP, NAMESPACES, WORKLOADS, Resource
 from veil.client.requests import PERMITTED, Call
 from veil.errors import Forbidden, NotFound

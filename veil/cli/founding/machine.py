@@ -21,7 +21,6 @@ from veil.base.settings.node import NodeSettings, settings_by_variable
 from veil.base.types import Address
 from veil.cli.dev_cluster.steps import Steps
 from veil.cli.diagnosis.local_checks import runtime_findings
-from veil.cli.diagnosis.node_checks import Level
 from veil.cli.founding.report import own_node, unmet
 from veil.cli.node_backup.restoring import is_half_restored
 from veil.cli.nodes import init
@@ -31,6 +30,7 @@ from veil.cli.registry import administration
 from veil.cli.registry.values import ether
 from veil.client import kubeconfig
 from veil.client.blocking import BlockingClient, unix_config
+from veil.client.command_line.check_results import Level
 from veil.client.command_line.output import print_warning
 from veil.client.kinds import CORE_NAMESPACES, NODES
 from veil.cluster.chain.endpoints.endpoint import reach

@@ -1,7 +1,5 @@
 """Implements `veil diff`, which shows what manifests would change, by a dry run of the node's API. Nothing goes to the chain."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
@@ -10,51 +8,20 @@ from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
-from veil.cli.usage_errors import to_veil_error
+from veil.client.command_line.comparing import DIFFERENT, Comparing, show
 from veil.client.command_line.connection import NodeConnection, namespace_option
-from veil.client.command_line.output import dump, print_error
-from veil.errors import VeilError
+from veil.client.command_line.output import dump
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
     from veil.model.manifest.validation.validate import GivenObject
 
-DIFFERENT = 1
-FAILED = 2
-"""An error has at least this exit code: 1 says that something differs."""
-
-_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
-
 
 class _Change(NamedTuple):
     obj: "Obj"
     is_new: bool
     lines: list[str]
-
-
-class Comparing(click.Command):
-    """Gives errors an exit code of 2 or more, as kubectl's diff does, so that a script can tell an error from a difference."""
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        with _exit_on_error():
-            return super().parse_args(ctx, args)
-
-    def invoke(self, ctx: click.Context) -> Any:
-        with _exit_on_error():
-            return super().invoke(ctx)
-
-
-@contextmanager
-def _exit_on_error() -> Iterator[None]:
-    try:
-        yield
-    except click.UsageError as error:
-        print_error(to_veil_error(error))
-        raise click.exceptions.Exit(FAILED) from error
-    except VeilError as error:
-        print_error(error)
-        raise click.exceptions.Exit(max(FAILED, error.exit_code)) from error
 
 
 @click.command(cls=Comparing)
@@ -79,8 +46,8 @@ def diff(
     on both sides.
     """
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
-    from veil.cli.objects.differences import difference
     from veil.client.command_line.command_client import policy_spec
+    from veil.client.command_line.differences import difference
     from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
     from veil.model.manifest.git_sources import masked
@@ -131,12 +98,6 @@ def diff(
         click.echo(dump({"items": [_entry(change) for change in changes]}, output))
     if any(change.lines for change in changes):
         raise click.exceptions.Exit(DIFFERENT)
-
-
-def show(lines: list[str]) -> None:
-    """Prints a diff, in colours on a terminal."""
-    for line in lines:
-        click.secho(line, fg=_COLOURS.get(line[:1]))
 
 
 def _require_whole(live: "Obj | None") -> None:

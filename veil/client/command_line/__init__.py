@@ -1,4 +1,4 @@
-"""Holds what all commands share: their connection to a node, their groups, and their output.
+"""Holds what all commands share, those of features too: their connection to a node, their groups, and their output.
 
 It is no part of the released API.
 """

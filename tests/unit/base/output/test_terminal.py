@@ -9,8 +9,8 @@ import pytest
 from veil.base.output.printable import printable
 from veil.base.output.terminal import BoxedTable, StyledText, TerminalWriter
 from veil.cli.dev_cluster.steps import Steps
-from veil.cli.objects.claims import backup_reports
 from veil.client.command_line.output import progress
+from veil.features.backups.commands.waiting import steps
 
 
 class Tty(io.StringIO):
@@ -19,7 +19,7 @@ class Tty(io.StringIO):
 
 
 def backup_step(text: str) -> None:
-    with backup_reports.steps() as tell:
+    with steps() as tell:
         tell(text)
 
 

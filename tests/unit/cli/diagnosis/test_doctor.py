@@ -19,10 +19,11 @@ from veil.base.identity import Identity
 from veil.base.settings.loading import load_settings, write_settings
 from veil.cli.diagnosis import local_checks
 from veil.cli.diagnosis.doctor import exit_code
-from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, CheckResult, Level, findings, own_node
+from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, findings, own_node
 from veil.cli.main import run
 from veil.client import kinds
 from veil.client.blocking import unix_config
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kubeconfig import write
 from veil.cluster.chain.endpoints.rpc import RpcAnswer, _Response
 from veil.cluster.chain.transactions.signer import LocalSigner

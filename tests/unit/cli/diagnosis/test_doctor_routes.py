@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from veil.base.settings.loading import load_settings
-from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.diagnosis.route_checks import SUBNETS, findings, free_subnet
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.host.agent.network.networks import bridge_name
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}

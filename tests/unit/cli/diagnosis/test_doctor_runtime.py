@@ -10,7 +10,7 @@ import pytest
 from veil.base.settings.loading import load_settings, write_settings
 from veil.cli.diagnosis import container_checks, view_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.errors import RuntimeUnavailable
 from veil.host.runtime.containerd.isolation import answers
 

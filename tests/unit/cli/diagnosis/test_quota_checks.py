@@ -7,8 +7,8 @@ import pytest
 
 from veil.base.identity import peer_id_text
 from veil.base.settings.groups import MeshLimits
-from veil.cli.diagnosis.node_checks import Level
 from veil.cli.diagnosis.quota_checks import finding
+from veil.client.command_line.check_results import Level
 from veil.cluster.mesh.blobs import BlobStore
 from veil.cluster.mesh.meshd.quota import Quota
 from veil.errors import LimitExceeded

@@ -9,7 +9,7 @@ import yaml
 
 from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.cli.objects.differences import difference
+from veil.client.command_line.differences import difference
 from veil.errors import Conflict
 
 

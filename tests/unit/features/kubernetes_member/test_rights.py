@@ -13,11 +13,11 @@ from tests.unit.features.kubernetes_member.stored_namespace import StoredNamespa
 from veil.base.settings.groups import KubernetesSettings
 from veil.base.settings.loading import load_settings
 from veil.base.types import Obj
-from veil.cli.diagnosis import cluster_checks
 from veil.cli.diagnosis.local_checks import runtime_findings
-from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kinds import Resource
 from veil.errors import Forbidden
+from veil.features.kubernetes_member import runtime_checks
 from veil.features.kubernetes_member.installation import InstallationCheck
 from veil.features.kubernetes_member.kinds import ACCESS_REVIEWS, CONFIG_MAPS, DEPLOYMENTS, QUOTAS, RULES_REVIEWS
 from veil.features.kubernetes_member.marks import GUARD_NAME, LEASE_NAME, OWNER_NAME
@@ -68,7 +68,7 @@ class Reviewing(StoredNamespace):
         return {"spec": answer}
 
     async def doctor(self) -> list[CheckResult]:
-        return [one async for one in cluster_checks.of_namespace(self, self.name, SETTINGS) if one.level is not Level.OK]
+        return [one async for one in runtime_checks.of_namespace(self, self.name, SETTINGS) if one.level is not Level.OK]
 
 
 def test_the_charts_role_is_the_table() -> None:

@@ -4,18 +4,15 @@
 the reasons; a test compares the table with them, so that no reason is left without words.
 """
 
-from veil.cli.diagnosis.explanations.autoscalers import AUTOSCALERS
-from veil.cli.diagnosis.explanations.backups import BACKUPS
-from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause, Explanation
-from veil.cli.diagnosis.explanations.clusters import CLUSTERS
 from veil.cli.diagnosis.explanations.datasets import DATASETS
-from veil.cli.diagnosis.explanations.gitops import SOURCES
 from veil.cli.diagnosis.explanations.instances import ENDING, HELD, RUNNING, WELL
 from veil.cli.diagnosis.explanations.keys import RENEWAL
-from veil.cli.diagnosis.explanations.network import SERVICES, SITES
+from veil.cli.diagnosis.explanations.network import SERVICES
 from veil.cli.diagnosis.explanations.placement import DECLINED, NOT_FINAL, PLACING, WITHHELD
 from veil.cli.diagnosis.explanations.rules import RULES
 from veil.cli.diagnosis.explanations.standstill import STANDSTILL
+from veil.client.command_line.causes import SEE_LOGS, WAIT, Cause, Explanation
+from veil.features import modules_named
 
 __all__ = ["EXPLANATIONS", "SILENT", "UNKNOWN", "Cause", "Explanation", "explanation"]
 
@@ -37,11 +34,10 @@ _PHASES: dict[str, Explanation] = {
 """Explains the phases, which a condition shows while it has no reason to give."""
 
 EXPLANATIONS: dict[str, Explanation] = (
-    {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
-    | {reason: Explanation(*words) for reason, words in (DATASETS | BACKUPS | RENEWAL | AUTOSCALERS).items()}
+    {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | HELD).items()}
+    | {reason: Explanation(*words) for reason, words in (DATASETS | RENEWAL).items()}
+    | {reason: Explanation(*words) for feature in modules_named("explanations") for reason, words in feature.REASONS.items()}
     | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
-    | {reason: Explanation(Cause.RUNTIME, *words) for reason, words in CLUSTERS.items()}
-    | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}
     | {reason: Explanation(Cause.CHAIN_NOT_FINAL, *words) for reason, words in (NOT_FINAL | STANDSTILL).items()}
     | {reason: Explanation(Cause.ENDING, meaning, WAIT) for reason, meaning in ENDING.items()}
     | {reason: Explanation(Cause.WELL, meaning, "Nothing.") for reason, meaning in WELL.items()}

@@ -1,6 +1,6 @@
 """Explains why a site's own rules keep a replica away from its dataset."""
 
-from veil.cli.diagnosis.explanations.causes import Cause
+from veil.client.command_line.causes import Cause
 
 _STARTS = "The workload starts by itself after the approval."
 

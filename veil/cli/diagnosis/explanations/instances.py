@@ -1,6 +1,6 @@
 """Explains why an instance that is placed does not run, is held back, ends, or is well."""
 
-from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause
+from veil.client.command_line.causes import SEE_LOGS, WAIT, Cause
 
 RUNNING: dict[str, tuple[Cause, str, str]] = {
     "Starting": (Cause.IN_PROGRESS, "It is starting.", WAIT),

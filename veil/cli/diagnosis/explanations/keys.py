@@ -1,6 +1,6 @@
 """Explains the reasons of a node's condition KeysRenewed."""
 
-from veil.cli.diagnosis.explanations.causes import WAIT, Cause
+from veil.client.command_line.causes import WAIT, Cause
 
 RENEWAL: dict[str, tuple[Cause, str, str]] = {
     "RenewalOff": (

@@ -1,6 +1,6 @@
 """Explains why an instance is not placed yet."""
 
-from veil.cli.diagnosis.explanations.causes import WAIT, Cause
+from veil.client.command_line.causes import WAIT, Cause
 
 _DOCTOR = "Run `veil doctor` on the committee's nodes: it says which part is missing and what to do."
 

@@ -1,6 +1,6 @@
 """Explains the reasons that come from a workload's rules: replicas that start together, replicas kept apart, and trials."""
 
-from veil.cli.diagnosis.explanations.causes import Cause
+from veil.client.command_line.causes import Cause
 
 _TRIAL = (
     "Nothing: `veil fits` removes its trial once it has the answer. A home node removes a trial that is left over, and so does "

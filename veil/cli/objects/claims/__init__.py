@@ -1,1 +1,1 @@
-"""Implements the commands for the data of claims: backups, restores, and deleted claims."""
+"""Implements the commands for the data of deleted claims."""

@@ -2,7 +2,7 @@
 
 import click
 
-from veil.cli.objects.claims.backup_reports import claim_named, output_option
+from veil.client.command_line.claims import claim_named, output_option
 from veil.client.command_line.connection import NodeConnection, namespace_option
 from veil.client.command_line.examples import examples
 from veil.client.command_line.output import dump

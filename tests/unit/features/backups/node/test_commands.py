@@ -63,7 +63,7 @@ async def test_the_list_tells_copies_apart_and_a_script_has_to_confirm(home: Bac
 
 
 async def test_a_person_is_asked(home: BackupHome, veil: Veil, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.cli.objects.claims.restore._has_terminal", lambda: True)
+    monkeypatch.setattr("veil.features.backups.commands.restore._has_terminal", lambda: True)
     for answer, expected, restores in (("\n", 1, []), ("y\n", 0, ["old"])):
         monkeypatch.setattr("sys.stdin", io.StringIO(answer))
         code, said = await veil("restore")
@@ -79,7 +79,7 @@ async def test_an_interrupted_restore_goes_on_until_it_is_cancelled(
 
     home.lasts_s["restore"] = 3600
     with monkeypatch.context() as patched:
-        patched.setattr("veil.cli.objects.claims.restore.until", lambda *given: interrupt)
+        patched.setattr("veil.features.backups.commands.restore.until", lambda *given: interrupt)
         code, said = await veil("restore", "--yes")
     assert (code, "goes on. To stop it: veil restore pvc/files --cancel" in said) == (INTERRUPTED, True)
     home.lasts_s["restore"], home.replaces_when_stopped = 0, not in_time

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from tests.unit.features.backups.node.home import AT_NEW, AT_OLD, NEW, OLD, BackupHome, copied, naming
 from veil.base.identity import peer_id_text
-from veil.cli.diagnosis.backup_notes import backup_notes
 from veil.errors import Conflict, InvalidInput, NotFound, Refused, RestoreNeedsConfirmation
+from veil.features.backups.claim_notes import claim_notes
 from veil.features.backups.node.choice import FIRST_COPY_AFTER_S, choose_copy, claims_sharing_node
 from veil.features.backups.node.restores import NODE_WAIT_S
 from veil.model.manifest.claims import terminating
@@ -50,7 +50,7 @@ async def test_claims_leave_a_lost_node_together_also_if_the_home_node_restarts(
     home = await copied("files", "index")
     web = naming(home, "files", "index")
     home.dead.add(OLD)
-    notes = list(backup_notes(web, 0, [to_kubernetes(one, home.store) for one in home.store.list(KIND)]))
+    notes = list(claim_notes(web, 0, [to_kubernetes(one, home.store) for one in home.store.list(KIND)]))
     assert f"{home.status()['newestCopyTime']}. If its node is gone for good: veil restore pvc/files" in notes[0]
     await home.backups.restore("default", "files", "")
     await home.run(20)

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from tests.unit.features.sides import is_for_command_line
 from tests.unit.model.manifest.fates.samples import BESIDE, LEAST, OF_TYPE, ONE_OF, VALUES
 from veil.api.validation import admissible
 from veil.base.types import Obj
@@ -106,6 +107,7 @@ def shaped(field: MessageField, value: Any) -> Any:
 def names_in_code() -> frozenset[str]:
     """Returns the names that code mentions which neither checks nor translates. What none of it reads is only echoed."""
     files = [file for file in (ROOT / "veil").rglob("*.py") if not _NO_READERS & set(file.relative_to(ROOT).parts)]
+    files = [file for file in files if not is_for_command_line(file.relative_to(ROOT))]
     return frozenset(name for file in files for name in re.findall(r"""["'](\w+)["']""", file.read_text()))
 
 

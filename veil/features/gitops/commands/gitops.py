@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.objects.diff import DIFFERENT, Comparing, show
+from veil.client.command_line.comparing import DIFFERENT, Comparing, show
 from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import columns, dump, progress, without_notes
@@ -72,8 +72,8 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
 
     The exit code is 0 without a difference, 1 with one, and 2 or more after an error.
     """
-    from veil.cli.objects.differences import difference
     from veil.client import requests
+    from veil.client.command_line.differences import difference
     from veil.client.command_line.hints import in_namespace
     from veil.client.kinds import GITSOURCES
 

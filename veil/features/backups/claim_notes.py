@@ -6,7 +6,7 @@ from veil.base.types import Obj
 from veil.model.manifest.claims import claims_of
 
 
-def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
+def claim_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
     """Yields a line for each claim of the replica. ``claims`` are those of its namespace."""
     for claim in [candidate for candidate in claims if candidate["metadata"]["name"] in claims_of(workload, replica)]:
         name = claim["metadata"]["name"]

@@ -7,8 +7,9 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 from veil.base.settings.groups import KubernetesSettings
+from veil.base.settings.node import NodeSettings
 from veil.base.types import NOTHING, Figures, Obj
-from veil.cli.diagnosis.node_checks import ADVICE, CheckResult, Level
+from veil.client.command_line.check_results import ADD_RIGHT, SEE_GUARD, CheckResult, Level
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, VeilError
 from veil.features.kubernetes_member.installation import guard_problem
@@ -25,6 +26,8 @@ from veil.features.kubernetes_member.room.plan import size_of
 from veil.features.kubernetes_member.room.quotas import GivenQuota, given_quota
 from veil.host.agent.plan.addresses import LOOPBACK
 from veil.model.wire.needs import ContainerResources
+
+RUNTIME = "kubernetes"
 
 ANSWER_S = 30.0
 """How long the API server has for all checks together."""
@@ -46,7 +49,11 @@ SHOW = "show this to the cluster's administrators"
 RESTORE = "run `helm upgrade` with the chart of this version"
 
 
-async def findings(settings: KubernetesSettings, account: Callable[[], KubeConfig] = account_config) -> list[CheckResult]:
+def findings(settings: NodeSettings) -> list[CheckResult]:
+    return asyncio.run(of_cluster(settings.kubernetes))
+
+
+async def of_cluster(settings: KubernetesSettings, account: Callable[[], KubeConfig] = account_config) -> list[CheckResult]:
     """Returns the checks, and never raises a VeilError."""
     try:
         namespace = KubernetesNamespace(account())
@@ -77,7 +84,7 @@ async def of_namespace(namespace: NamespaceObjects, name: str, settings: Kuberne
     for right in missing:
         level = Level.WARN if right.optional else Level.FAIL
         message = f"the node needs to {right.text}, to {right.purpose}"
-        yield CheckResult("rights", level, message, ADVICE["RightsGiven"])
+        yield CheckResult("rights", level, message, ADD_RIGHT)
     if not missing:
         yield CheckResult("rights", Level.OK, "the node has all that it needs")
     lacking = {(right.resource, verb) for right in missing if not right.subresource for verb in right.verbs}
@@ -97,7 +104,7 @@ async def of_namespace(namespace: NamespaceObjects, name: str, settings: Kuberne
     if (CONFIG_MAPS, "get") not in lacking and await namespace.find(CONFIG_MAPS, OWNER_NAME) is None:
         yield CheckResult("owner", Level.FAIL, f"the ConfigMap {OWNER_NAME} is missing, so the node makes no pod", RESTORE)
     problem = await guard_problem(namespace)
-    yield CheckResult("guard", Level.FAIL, problem, ADVICE["Guarded"]) if problem else CheckResult("guard", Level.OK, "runs")
+    yield CheckResult("guard", Level.FAIL, problem, SEE_GUARD) if problem else CheckResult("guard", Level.OK, "runs")
 
 
 async def _check_admissions(namespace: NamespaceObjects, settings: KubernetesSettings, quota: GivenQuota) -> list[CheckResult]:

@@ -1,4 +1,4 @@
-"""Holds what `veil backup` and `veil restore` share: how they name a claim, wait for a job and show its steps."""
+"""Holds what `veil backup` and `veil restore` share: how they wait for a job, and show its steps."""
 
 import sys
 import time
@@ -10,24 +10,11 @@ import click
 from veil.base.output.printable import printable
 from veil.client.command_line.connection import parse_duration
 from veil.client.command_line.output import progress
-from veil.errors import ConfigInvalid, DeadlineExceeded
+from veil.errors import DeadlineExceeded
 
 POLL_S = 0.3
 
-output_option = click.option(
-    "-o", "--output", type=click.Choice(["text", "json", "yaml"]), default="text", help="the output format"
-)
 timeout_option = click.option("--timeout", default="0", help="how long to wait, such as 30m (default: until it has ended)")
-
-
-def claim_named(word: str) -> str:
-    """Returns NAME of `pvc/NAME`, or of NAME alone. Raises ConfigInvalid."""
-    from veil.client.kinds import CLAIMS, find
-
-    kind, _, name = word.rpartition("/")
-    if not name or (kind and find(kind).kind != CLAIMS.kind):
-        raise ConfigInvalid(f"{word!r} is no PersistentVolumeClaim", hint="write pvc/NAME: `veil get pvc` lists the claims")
-    return name
 
 
 def until(timeout: str, what: str) -> Callable[[], None]:

@@ -1,6 +1,8 @@
 """Explains the conditions of a HorizontalPodAutoscaler."""
 
-from veil.cli.diagnosis.explanations.causes import WAIT, Cause
+from veil.client.command_line.causes import WAIT, Cause
+
+SUBJECT = "HorizontalPodAutoscaler"
 
 _STABILISED = (Cause.IN_PROGRESS, "A stabilisation window of the autoscaler delays the change.", WAIT)
 _SLOWED = (Cause.IN_PROGRESS, "A policy in the autoscaler's behavior limits how fast the number changes.", WAIT)
@@ -11,7 +13,7 @@ _NO_FIGURES = (
 )
 _NOT_MEASURED = (Cause.AUTOSCALER, "Veil measures only CPU and memory.", "Remove the other metrics from the autoscaler.")
 
-AUTOSCALERS: dict[str, tuple[Cause, str, str]] = {
+REASONS: dict[str, tuple[Cause, str, str]] = {
     "ReadyForNewScale": (Cause.WELL, "The autoscaler can change the number of replicas.", "Nothing."),
     "SucceededGetScale": (Cause.WELL, "The autoscaler has found its workload.", "Nothing."),
     "SucceededRescale": (Cause.WELL, "The autoscaler has just changed the number of replicas.", "Nothing."),

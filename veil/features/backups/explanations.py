@@ -1,10 +1,12 @@
 """Explains the reasons of a claim's condition BackedUp, and those of a backup or restore that failed."""
 
-from veil.cli.diagnosis.explanations.causes import Cause
+from veil.client.command_line.causes import Cause
+
+SUBJECT = "Backups of a claim"
 
 _NOW = "`veil backup now pvc/NAME` makes a backup at once, or says why it cannot."
 
-BACKUPS: dict[str, tuple[Cause, str, str]] = {
+REASONS: dict[str, tuple[Cause, str, str]] = {
     "CopiesMade": (Cause.WELL, "The last backup succeeded, and the next is not overdue.", "Nothing."),
     "NoCopyYet": (Cause.IN_PROGRESS, "No backup is recorded: the rule is new, or the claim has no node yet.", f"Wait. {_NOW}"),
     "RuleInvalid": (Cause.REPOSITORY, "An annotation that asks for backups is wrong. The message names it.", "Correct it."),

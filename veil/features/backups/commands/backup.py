@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.base.output.printable import printable
-from veil.cli.objects.claims.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
+from veil.client.command_line.claims import claim_named, output_option
 from veil.client.command_line.connection import NodeConnection, namespace_option
 from veil.client.command_line.examples import examples
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import columns, dump, print_warning
+from veil.features.backups.commands.waiting import POLL_S, steps, timeout_option, until
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj

@@ -1,11 +1,13 @@
 """Explains why a GitSource has not applied its newest commit."""
 
-from veil.cli.diagnosis.explanations.causes import WAIT, Cause
+from veil.client.command_line.causes import WAIT, Cause
+
+SUBJECT = "GitSource"
 
 _AGAIN = "Wait: Veil retries with growing pauses. `veil gitops reconcile NAME` retries at once."
 _CORRECT = "Correct it in the repository, and push."
 
-SOURCES: dict[str, tuple[Cause, str, str]] = {
+REASONS: dict[str, tuple[Cause, str, str]] = {
     "Progressing": (Cause.IN_PROGRESS, "A home node is applying a commit.", WAIT),
     "Suspended": (
         Cause.IN_PROGRESS,

@@ -1,0 +1,4 @@
+"""Adds `veil gitops`."""
+
+AFTER = "convert"
+COMMANDS = {"gitops": "follow Git repositories"}
