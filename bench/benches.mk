@@ -3,8 +3,8 @@ bench-apply: setup .setup/dockerd .setup/kubernetes $(GETH) $(COMETBFT) ## from 
 	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" \
 		$(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
 
-bench-at-rest: setup ## a member's memory and processor time at rest, beside one of release 0.8.0 (two minutes; root)
-	@$(BIN)/python -m bench.at_rest 0.8.0
+bench-at-rest: setup ## a member's memory and processor time at rest, beside one of release 0.9.0 (two minutes; root)
+	@$(BIN)/python -m bench.at_rest 0.9.0
 
 bench-edge: setup $(GETH) $(COMETBFT) ## a small member's traffic and memory at rest, on a slow line, beside a founder's traffic (20 minutes; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.footprint --edge

@@ -85,9 +85,9 @@ test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio #
 test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
 	@$(PYTEST) -s tests/organisations/test_organisations.py
 
-test-package: setup package-offline .setup/nspawn ## two builds are equal; fresh Debian machines without internet install, found, update and remove, also over 0.8.0 (half an hour; root)
+test-package: setup package-offline .setup/nspawn ## two builds are equal; fresh Debian machines without internet install, found, update and remove, also over the last release (three quarters of an hour; root)
 	@packaging/veil_package/offline 12 amd64
-	@$(BIN)/python -m tests.package.systems 13 12-with-0.8.0
+	@$(BIN)/python -m tests.package.systems 13 released
 	@$(PYTEST) -s tests/package
 
 test-founding: setup package-offline .setup/nspawn ## by the manual alone: three organisations install the package, found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
@@ -121,7 +121,7 @@ test-nat: setup ## three organisations that others cannot simply dial: a router,
 test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (a quarter of an hour)
 	@VEIL_TEST_EVERY_RELEASE=yes $(PYTEST) -n 2 --dist loadgroup tests/upgrade
 
-test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
+test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
 test-machine: setup package ## Veil under systemd in a Debian guest (over an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)

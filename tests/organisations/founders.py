@@ -92,9 +92,10 @@ class Founders:
             assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
         os.write(joining.keyboard, b"y\n")
 
-    async def found_three(self, machine_answers: str = "\n\n") -> None:
+    async def found_three(self) -> None:
         """The first three operators found a cluster, and accept every default."""
         clinic, lab, city, *_ = self.organisations.operators
+        machine_answers = "\n\n"
         await self.types(clinic, "1. Found", "\n\n" + machine_answers).ends()
         second = self.types(lab, "3. Join", machine_answers, LINE=await self.invites(clinic, "lab"))
         third = self.types(city, "3. Join", machine_answers, LINE=await self.invites(clinic, "city"))

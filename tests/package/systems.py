@@ -1,6 +1,7 @@
 """Makes the files of Debian servers, from which the machines of the tests are copied. They are kept for the next run.
 
-``python -m tests.package.systems NAME…`` makes them. It downloads, which no machine can.
+``python -m tests.package.systems NAME…`` makes them. The name ``released`` stands for all that the update from the last release
+needs, also its package. This downloads, which no machine can.
 """
 
 import os
@@ -11,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.upgrade.released import check_out
+from tests.upgrade.released import LAST, RELEASES, check_out
 from veil import __version__
 
 CHECKOUT = Path(__file__).parents[2]
@@ -20,7 +21,9 @@ DIST = CHECKOUT / "dist"
 DEB, TAR = (DIST / f"veil_{__version__}_amd64.{ending}" for ending in ("deb", "tar.gz"))
 
 SUITES = {"12": "bookworm", "13": "trixie"}
-RELEASED = "12-with-0.8.0"
+WITH_PIP = f"12-with-{LAST}"
+"""This system has the last release, installed from source."""
+RELEASED_DEB = HOME / f"veil_{LAST}_amd64.deb"
 
 OLDER = r"sed -i '/^Package: veil$/,/^$/ s/^Version: .*/Version: 0.8.9/' /var/lib/dpkg/status"
 """Makes dpkg take the same package for an update."""
@@ -28,14 +31,14 @@ OLDER = r"sed -i '/^Package: veil$/,/^$/ s/^Version: .*/Version: 0.8.9/' /var/li
 RELEASED_MANUAL = """
 apt-get update
 apt-get install --yes git python3-venv python3-dev gcc libgmp-dev
-apt-get install --yes containerd runc containernetworking-plugins nftables apparmor busybox-static
+apt-get install --yes containerd runc containernetworking-plugins nftables xfsprogs catatonit apparmor busybox-static
 python3 -m venv --upgrade-deps /opt/veil
-/opt/veil/bin/pip install --no-cache-dir /tmp/source
+/opt/veil/bin/pip install --no-cache-dir -c /tmp/source/constraints.txt /tmp/source
 ln -s /opt/veil/bin/veil /usr/local/bin/veil
 veil evaluator install
 apt-get clean; rm -rf /tmp/source /root/.cache
 """
-"""What the manual of 0.8.0 says, with a folder in place of the repository."""
+"""What the manual of the last release says, with a folder in place of the repository."""
 
 
 def run_online(root: Path, script: str) -> None:
@@ -62,21 +65,43 @@ def make(name: str) -> None:
     subprocess.run(
         ["mmdebstrap", *options, "--include=systemd,systemd-sysv,dbus,ca-certificates", SUITES[name[:2]], root], check=True
     )
-    if name == RELEASED:
+    if name == WITH_PIP:
         with tempfile.TemporaryDirectory() as scratch:
-            shutil.copytree(check_out("0.8.0", Path(scratch)), root / "tmp/source", symlinks=True)
+            shutil.copytree(check_out(LAST, Path(scratch)), root / "tmp/source", symlinks=True)
         run_online(root, RELEASED_MANUAL)
         _add_chain_programs(root)
     root.rename(HOME / name)
 
 
 def _add_chain_programs(root: Path) -> None:
-    """Takes them from the package. `veil chain install` of 0.8.0 builds the same versions, in ten minutes."""
+    """Takes them from the package. `veil chain install` of the last release builds the same versions, in ten minutes."""
     wanted = [f"*/libexec/veil/{name}-*" for name in ("geth", "cometbft")]
     subprocess.run(["tar", "-xf", TAR, "-C", root / "opt/veil", "--strip-components=1", "--wildcards", *wanted], check=True)
 
 
+def build_released_package() -> None:
+    """Builds the last release's package with that release's own code, which needs a clone."""
+    print(f"==> the package of {LAST} in {HOME}", flush=True)
+    HOME.mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=HOME) as scratch:
+        clone = Path(scratch) / "clone"
+        subprocess.run(["git", "clone", "--quiet", "--no-checkout", CHECKOUT, clone], check=True)
+        subprocess.run(["git", "checkout", "--quiet", "--detach", RELEASES[LAST]], cwd=clone, check=True)
+        environment = os.environ | {"PYTHONPATH": f"{clone}:{clone / 'packaging'}"}
+        subprocess.run([sys.executable, "-m", "veil_package", "amd64"], cwd=clone, env=environment, check=True)
+        (clone / "dist" / RELEASED_DEB.name).rename(RELEASED_DEB)
+
+
+def main(names: list[str]) -> None:
+    if "released" in names:
+        names.remove("released")
+        names += ["12", WITH_PIP]
+        if not RELEASED_DEB.exists():
+            build_released_package()
+    for name in names:
+        if not (HOME / name).exists():
+            make(name)
+
+
 if __name__ == "__main__":
-    for system in sys.argv[1:]:
-        if not (HOME / system).exists():
-            make(system)
+    main(sys.argv[1:])

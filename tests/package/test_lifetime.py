@@ -10,7 +10,8 @@ import pytest
 
 from tests.organisations.founders import Founders
 from tests.package.machines import LOAD_IMAGE, DebianMachine, founders_with
-from tests.package.systems import OLDER, RELEASED, TAR
+from tests.package.systems import OLDER, RELEASED_DEB, TAR, WITH_PIP
+from tests.upgrade.released import LAST
 from veil import __version__
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(2 * 3600)]
@@ -105,10 +106,15 @@ def test_debian_13_installs_founds_updates_and_removes() -> None:
         asyncio.run(story(founders, servers))
 
 
-def test_debian_12_with_the_last_release_is_taken_over_with_its_data() -> None:
+def test_debian_12_with_the_last_release_is_updated_with_its_data() -> None:
+    """The first machine has that release's package. On the others pip has installed it, and the package takes that over."""
+
     async def story(founders: Founders, servers: Sequence[DebianMachine]) -> None:
         clinic, lab, city = servers
-        await founders.found_three(machine_answers="\n")
+        clinic.receive(RELEASED_DEB, "released.deb")
+        await clinic.run("(cd /srv/veil; apt install -c offline.conf /root/released.deb)")
+        assert [server.says("veil --version") for server in servers] == [f"veil {LAST}"] * 3
+        await founders.found_three()
         for server in servers:
             await server.run(LOAD_IMAGE)
         await founders.types(clinic.operator, "5. Use it").ends()
@@ -117,9 +123,10 @@ def test_debian_12_with_the_last_release_is_taken_over_with_its_data() -> None:
 
         for server in servers:
             await _update(server, "Without internet", servers, blocks_pause=True)
-            assert server.says("/usr/local/bin/veil --version") == f"veil {__version__}"
-            assert server.says("ps -o user:16= -C geth,cometbft").split() == ["veil-chain"] * 2, "it has the new unit"
+            assert server.says("veil --version") == f"veil {__version__}"
+            assert server.says("ps -o user:16= -C geth,cometbft").split() == ["veil-chain"] * 2
             assert server.says("systemctl is-enabled veil-chain veil-node").split() == ["enabled"] * 2
+        assert city.says("/usr/local/bin/veil --version") == f"veil {__version__}"
         assert city.says("ls /etc/systemd/system/veil-*") == ""
         assert (
             lab.says("systemctl show --value --property RestartUSec veil-chain; ls /opt/veil/*.txt") == "2s\n/opt/veil/notes.txt"
@@ -130,7 +137,7 @@ def test_debian_12_with_the_last_release_is_taken_over_with_its_data() -> None:
         clinic.boot()
         assert await clinic.run(READ_DATA) == "kept"
 
-    with founders_with([RELEASED] * 3) as (founders, servers):
+    with founders_with(["12", WITH_PIP, WITH_PIP]) as (founders, servers):
         asyncio.run(story(founders, servers))
 
 
@@ -170,7 +177,7 @@ async def _refuse_a_wrong_setting(server: DebianMachine) -> None:
 async def _update(server: DebianMachine, heading: str, servers: Sequence[DebianMachine], *, blocks_pause: bool = False) -> None:
     """Another organisation writes all the while, and no container of any machine may stop.
 
-    ``blocks_pause``: the registry lets no validator withdraw, so a write may answer that the chain stands.
+    ``blocks_pause``: a write may answer that the chain stands, as the page on upgrading allows.
     """
     containers, processes = [other.containers() for other in servers], server.says(SERVICES).split()
     assert all(containers)

@@ -32,7 +32,10 @@ RELEASES = {
     "0.8.0": "08a197292c410dadceb671dcfcff48c888bca9d3",
     "0.9.0": "4e439584a9139bd5aa6d6f7c072378617de7926a",
 }
-"""The commit of each: later versions open its clusters. What the first one can start a node with is below."""
+"""The commit of each: later versions open its clusters."""
+
+LAST = list(RELEASES)[-1]
+"""Only this release runs beside the present one."""
 
 
 def each_of(releases: Iterable[str]) -> list[Any]:
@@ -46,16 +49,16 @@ EACH_EARLIER_REGISTRY = each_of(list(RELEASES)[: list(RELEASES).index("0.4.0")])
 _START_NODE = """
 import asyncio, sys
 from pathlib import Path
-from veil.cli.dev_cluster.layout import Layout
-from veil.cli.dev_cluster.up import start_node
-from veil.host.runtime.daemon import PrivateContainerd
+from {dev}.layout import Layout
+from {dev}.up import start_node
+from {runtime}.daemon import PrivateContainerd
 layout, name = Layout(Path(sys.argv[1])), sys.argv[2]
 record = layout.load()
 if record.runtime == "containerd":
     asyncio.run(PrivateContainerd(layout.containerd(name), layout.node(name) / "containerd.log").start())
 start_node(layout, record, name)
 """
-"""`veil dev start` of a version that has none."""
+"""Does what `veil dev start` does, without waiting for the node."""
 
 
 def check_out(release: str, into: Path) -> Path:
@@ -84,7 +87,11 @@ class ReleasedCluster(Cluster):
 
     def start_node(self, name: str) -> None:
         """Begin it; it waits for a chain that is not there yet."""
-        command = [sys.executable, "-c", _START_NODE, str(self.directory), name]
+        if (self.source / "veil" / "host").exists():
+            program = _START_NODE.format(dev="veil.cli.dev_cluster", runtime="veil.host.runtime")
+        else:
+            program = _START_NODE.format(dev="veil.dev", runtime="veil.runtime")
+        command = [sys.executable, "-c", program, str(self.directory), name]
         subprocess.run(
             command, check=True, cwd=self.source, env={**os.environ, "PYTHONPATH": str(self.source)}, timeout=PATIENCE_S
         )

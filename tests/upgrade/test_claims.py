@@ -1,7 +1,7 @@
 """The claims of 0.7.0 keep their data through the update, at whatever step of their adoption the home node is killed.
 
-One cluster, one flow. Node 1 is the home node, and is updated first. Node 2 runs 0.7.0 beside it for a while. Node 3 is away from
-before the update until all StatefulSets have been deleted and applied again.
+One cluster, one flow. All nodes stop, and their containers go on. Node 1 is the home node. Node 3 is away from before the update
+until all StatefulSets have been deleted and applied again.
 """
 
 import json
@@ -72,9 +72,6 @@ SETS = [
 ]
 STORED = [*SETS, *deployment("web", "node-2")]
 """What 0.7.0 has when the update begins."""
-
-LATER = [statefulset("fresh", "node-2"), *deployment("modern", "node-2")]
-"""What the present version writes for a node of 0.7.0."""
 
 
 class Owner:
@@ -171,6 +168,8 @@ def the_home_node_is_killed_at_each_step(new: ReleasedCluster, gate: ChainGate) 
     direct = settings.read_text()
     settings.write_text(direct.replace(new.chain["rpc"], gate.url))
     kill(new, "node-1")
+    kill(new, "node-2")
+    new.start_node("node-2")
     for word, is_mined, expected in STEPS:
         with gate.stopping_at(word, is_mined=is_mined) as stop:
             new.start_node("node-1")
@@ -194,26 +193,11 @@ def all_is_adopted(new: Cluster, owner: Owner, made: str) -> None:
     assert templates() == before, "the manifests that 0.7.0 has stored count as changed"
 
 
-def the_old_node_works_on(old: Cluster, owner: Owner) -> None:
-    """It runs what the present version writes, beside claims that it cannot read."""
-    owner.apply(*LATER)
-    owner.mark("fresh-0", "deployment/modern")
-    assert owner.get("deployment", "modern")["spec"]["template"]["spec"]["containers"][0]["resources"] == RESOURCES
-
-    def unmet() -> list[Obj]:
-        node = json.loads(old.veil("get", "node", "node-2", "-o", "json", at="node-2").stdout)
-        return [one for one in node["status"]["conditions"] if one["status"] != "True"]
-
-    eventually(lambda: not unmet(), what="all conditions of node 2 are met")
-    log = (Path(old.members["node-2"]["directory"]) / "node.log").read_text()
-    assert not re.findall(r".*(?:Traceback|ERROR).*", log)
-
-
 def the_statefulsets_are_made_again(new: Cluster, owner: Owner) -> None:
-    """Node 1 starts its replica on the data. The others wait, because their nodes would start them on empty directories."""
+    """Nodes 1 and 2 start their replicas on the data. That of node 3 waits, because no node has heard its release."""
     names = [one["metadata"]["name"] for one in SETS]
     warned = owner.kubectl("delete", "statefulset", *names).stderr
-    assert re.findall(r"(node-\d) removes their data in 7 days", warned) == ["node-2", "node-3"]
+    assert re.findall(r"(node-\d) removes their data in 7 days", warned) == ["node-3"]
 
     def theirs() -> set[str]:
         there = running(new.directory)
@@ -221,23 +205,13 @@ def the_statefulsets_are_made_again(new: Cluster, owner: Owner) -> None:
 
     eventually(lambda: not theirs(), timeout_s=60, what="the programs of the deleted StatefulSets end")
     assert "a replica waits" in owner.apply(*SETS).stderr
-    owner.finds_markers("used-0")
-
-    def were_turned_down() -> bool:
-        reasons = [one["status"].get("reason") for one in new.get("instances") if one["spec"]["workload"] in ("shrunk", "copied")]
-        return reasons == ["DataStays"] * 2
-
-    eventually(were_turned_down, timeout_s=90, what="a round for each replica with data on node 2")
-    assert theirs() == {"used"}
+    owner.finds_markers("used-0", "shrunk-0", "copied-0")
 
 
-def the_others_are_updated(new: Cluster, owner: Owner) -> None:
-    programs = running(new.directory)["node-2"]
-    kill(new, "node-2")
+def the_third_node_is_updated(new: Cluster, owner: Owner) -> None:
     new.veil("dev", "start", "--dir", str(new.directory), timeout_s=UP_TIMEOUT_S)
     owner.kubectl("scale", "statefulset/shrunk", "--replicas=2")
-    owner.finds_markers("shrunk-0", "shrunk-1", "copied-0", "away-0", "fresh-0", "deployment/web", "deployment/modern")
-    assert programs.items() <= running(new.directory)["node-2"].items(), "a program was restarted"
+    owner.finds_markers("shrunk-0", "shrunk-1", "copied-0", "away-0", "deployment/web")
 
 
 def the_copy_restores(new: Cluster, owner: Owner, made: str) -> None:
@@ -254,10 +228,9 @@ def test_claims_keep_their_data_through_the_update(old: ReleasedCluster) -> None
     with chain_gate(old.chain["rpc"]) as gate:
         the_home_node_is_killed_at_each_step(new, gate)
     all_is_adopted(new, owner, made)
-    the_old_node_works_on(old, owner)
     now, data = running(old.directory), directories(old)
     assert all(programs[node].items() <= now[node].items() for node in ("node-1", "node-2")), "a program was restarted"
     the_statefulsets_are_made_again(new, owner)
-    the_others_are_updated(new, owner)
+    the_third_node_is_updated(new, owner)
     assert directories(old) == data, "a replica was given another directory"
     the_copy_restores(new, owner, made)

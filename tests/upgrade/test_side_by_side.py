@@ -7,7 +7,6 @@ its own release.
 
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -21,12 +20,11 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import processes_of
-from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, hold, key, switch_to
-from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
+from tests.e2e.cluster.rotation import committee_of_all, hold, switch_to
+from tests.upgrade.released import LAST, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
 from tests.waiting import eventually
 from veil import __version__
-from veil.model.wire.compatibility import OWN_CIRCUITS, release_of
 
 pytestmark = [
     pytest.mark.e2e,
@@ -34,7 +32,6 @@ pytestmark = [
     pytest.mark.skipif(not os.environ.get("VEIL_TEST_SIDE_BY_SIDE"), reason="`make test-side-by-side` runs it"),
 ]
 
-LAST = os.environ.get("RELEASE") or list(RELEASES)[-1]
 REPLICAS = len(NODES)
 PORT = 8080
 GREET = f"echo $0 $TOKEN; mkdir -p /www; hostname > /www/index.html; exec httpd -f -p {PORT} -h /www"
@@ -214,22 +211,13 @@ def test_replicas_stay_and_get_shells_through_a_whole_update(mixed: Mixed) -> No
     assert mixed.new.all_containers() == before
 
 
-def ceremony_without_older_nodes(mixed: Mixed, everyone: Path) -> Any:
-    """Nodes that need compiled circuits in an epoch cannot be in its committee, but go on as candidates and coordinators."""
-    refused = key(mixed.new, "ceremony", "--committee", str(everyone), "--threshold", "2", check=False)
-    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-2", "node-3"]), refused.stderr
-    alone = everyone.with_name("alone.yaml")
-    alone.write_text(HEAD + key(mixed.new, "classes", *PLAIN).stdout)
-    return hold(mixed.new, alone, "--mode", "designated", "--threshold", "1")
-
-
 def test_a_mixed_cluster_rotates_its_keys(mixed: Mixed, tmp_path: Path) -> None:
     mixed.update("node-1")
     apply(mixed.new, workload("closed", confidential=True))
     wait_for(mixed.new, "closed")
     before = containers(mixed.new, "closed")
     everyone = committee_of_all(mixed.new, tmp_path, mixed.of)
-    dealt = hold(mixed.new, everyone) if OWN_CIRCUITS.is_in(release_of(LAST)) else ceremony_without_older_nodes(mixed, everyone)
+    dealt = hold(mixed.new, everyone)
     assert dealt["abstaining"] == []
     switch_to(mixed.new, dealt, workloads=1)
     apply(

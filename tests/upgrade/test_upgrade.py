@@ -1,7 +1,8 @@
 """What a released version stored opens in this one: a cluster loses its power under the old code and comes back under the new.
 
-One cluster, one flow: the released version brings it up and fills it; the power goes in the middle of a rollout; two nodes come
-back with the present code and one with the old, work together, and then the third is updated as well, and the keys are rotated.
+One cluster, one flow: the released version brings it up and fills it; the power goes in the middle of a rollout; the nodes come
+back with the present code, and the keys are rotated. With the last release, the third node comes back with the old code, works
+with the others, and is then updated as well.
 What runs is judged by the machine's processes, rights by who is refused.
 
 `make test-upgrade` takes every release through that flow. CI does so with the newest.
@@ -10,12 +11,10 @@ What runs is judged by the machine's processes, rights by who is refused.
 import asyncio
 import json
 import os
-import re
 import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -26,9 +25,9 @@ import pytest
 from tests.e2e.cluster.chain_state import freeze_chain
 from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster
 from tests.e2e.cluster.machine import Watched, cut_power, running
-from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
+from tests.e2e.cluster.rotation import committee_of_all, hold, own_status, switch_to
 from tests.readiness import until_ready
-from tests.upgrade.released import RELEASES, ReleasedCluster, each_of, released_cluster, strangers
+from tests.upgrade.released import LAST, RELEASES, ReleasedCluster, each_of, released_cluster, strangers
 from tests.upgrade.user import (
     APART,
     NODES,
@@ -50,14 +49,7 @@ from veil.model.wire.compatibility import release_of, version_text
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
-_ALL = list(RELEASES)
-WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else _ALL[-1:]
-
-
-@pytest.fixture
-def old(request: pytest.FixtureRequest) -> Iterator[ReleasedCluster]:
-    with released_cluster(request.param) as cluster:
-        yield cluster
+WHOLE_FLOW = list(RELEASES) if os.environ.get("VEIL_TEST_EVERY_RELEASE") else [LAST]
 
 
 def fill(cluster: Cluster) -> None:
@@ -80,13 +72,15 @@ def begin_rollout(cluster: Cluster) -> None:
     assert containers(cluster, "rolling", 1), "the rollout was over before the power went"
 
 
-def come_back(cluster: Cluster, old: ReleasedCluster) -> None:
-    """Node 3 with the released code, the others with the present one, all at a time: a lease is soon over."""
-    old.start_node("node-3")
+def come_back(cluster: Cluster, third: ReleasedCluster) -> None:
+    """Node 3 with the code of ``third``, the others with the present one, all at a time: a lease is soon over."""
+    present = list(NODES)
+    if third.source != ROOT:
+        third.start_node(present.pop())
     command = [sys.executable, "-m", "veil", "dev", "start", "--dir", str(cluster.directory)]
     environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-    starting = [subprocess.Popen([*command, name], cwd=ROOT, env=environment) for name in ("node-1", "node-2")]
-    assert [one.wait(timeout=UP_TIMEOUT_S) for one in starting] == [0, 0], "a node does not start on what the old version left"
+    starting = [subprocess.Popen([*command, name], cwd=ROOT, env=environment) for name in present]
+    assert {one.wait(timeout=UP_TIMEOUT_S) for one in starting} == {0}, "a node does not start on what the old version left"
     asyncio.run(until_ready(Path(cluster.members["node-3"]["directory"]), UP_TIMEOUT_S))
 
 
@@ -142,31 +136,29 @@ def before(old: ReleasedCluster) -> Kept:
     return kept
 
 
-def both_versions_work_together(old: ReleasedCluster, new: Cluster) -> None:
-    """Node 3 is of the old one: each decides, runs and renews with the others, and its operator applies by the old command."""
+def all_nodes_work_together(third: ReleasedCluster, new: Cluster) -> None:
+    """Each decides, runs and renews with the others. The operator of node 3 applies by the command of ``third``."""
     new.veil("node", "uncordon", "node-3", *node_dir(new, "node-3"))
     eventually(lambda: new.get("node", "node-3")["status"]["phase"] == "Active", what="node-3 takes replicas again")
     apply(new, workload("mixed", replicas=3, placement=APART))
     theirs = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": "theirs"}}
-    apply(old, theirs, workload("other", namespace="theirs", replicas=3, placement=APART), at="node-3")
+    apply(third, theirs, workload("other", namespace="theirs", replicas=3, placement=APART), at="node-3")
     wait_for(new, "mixed")
     placed, since_s = containers(new, "mixed"), time.monotonic()
     assert {node for node, _ in placed} == set(NODES), "the versions do not place on each other"
     rights_hold(new)
-    others_are_read_and_end(old)
+    others_are_read_and_end(third)
     time.sleep(max(0.0, LEASE_S + 2 - (time.monotonic() - since_s)))
     assert containers(new, "mixed") == placed, "a lease between the versions was not renewed"
     assert {one["phase"] for one in instances(new, "mixed").values()} == {"Running"}
 
 
-def others_are_read_and_end(old: ReleasedCluster) -> None:
-    """What the old node's operator has on all nodes."""
+def others_are_read_and_end(third: ReleasedCluster) -> None:
+    """What the operator of node 3 has on all nodes."""
     read = ("logs", "workload/other", "-n", "theirs")
-    eventually(
-        lambda: old.veil(*read, at="node-3").stdout.count("one none") == len(NODES), what="the logs of all, at the old node"
-    )
-    assert {node for node, _ in containers(old, "other")} == set(NODES)
-    old.veil("delete", "workload", "other", "-n", "theirs", at="node-3")
+    eventually(lambda: third.veil(*read, at="node-3").stdout.count("one none") == len(NODES), what="the logs of all, at node 3")
+    assert {node for node, _ in containers(third, "other")} == set(NODES)
+    third.veil("delete", "workload", "other", "-n", "theirs", at="node-3")
 
 
 def a_node_is_updated_under_its_containers(new: Cluster, name: str) -> None:
@@ -198,7 +190,7 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
         "policy",
         "set",
         "--least-version",
-        __version__ if began_with == _ALL[-1] else wanted,  # the last step of an update from the last release
+        __version__ if began_with == LAST else wanted,  # the last step of an update from the last release
         "--keystore",
         str(new.directory / "admin.key"),
         *node_dir(new, "node-1"),
@@ -215,14 +207,6 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
 def template_generations(cluster: Cluster, node: str = "") -> dict[str, str]:
     listed = json.loads(cluster.veil("get", "workloads", "-o", "json", at=node).stdout)["items"]
     return {one["metadata"]["name"]: one["metadata"]["annotations"]["veil.dev/template-generation"] for one in listed}
-
-
-def the_ceremony_waits_for_the_old_node(new: Cluster) -> None:
-    """It looks at the members before it reads the committee file. A release that seals its marks is no obstacle."""
-    if own_status(new, "node-1")["keyEpoch"]["sealsMarks"]:
-        return
-    refused = key(new, "ceremony", "--threshold", "2", "--committee", os.devnull, check=False)
-    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-3"]), refused.stderr
 
 
 def rotation_to_sealed_marks_replaces_no_container(new: Cluster) -> None:
@@ -260,23 +244,24 @@ def all_goes_on(new: Cluster, kept: Kept) -> None:
     assert len(containers(new, "rolling", 2)) == 3, "the rollout has not ended"
 
 
-def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
+def after(third: ReleasedCluster, new: Cluster, kept: Kept) -> None:
     """All that the present version finds and does."""
     with Watched(new.directory) as watched:
-        come_back(new, old)
+        come_back(new, third)
         code_of(new, "node-1", ROOT)
-        code_of(new, "node-3", old.source)
+        code_of(new, "node-3", third.source)
         all_goes_on(new, kept)
-        both_versions_work_together(old, new)
+        all_nodes_work_together(third, new)
     assert watched.looks
     assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"
-    the_ceremony_waits_for_the_old_node(new)
     a_node_is_updated_under_its_containers(new, "node-3")
     the_extensible_form_replaces_no_container(new)
     rotation_to_sealed_marks_replaces_no_container(new)
     all_can_be_changed_and_deleted(new, kept)
 
 
-@pytest.mark.parametrize("old", each_of(WHOLE_FLOW), indirect=True)
-def test_a_cluster_of_a_released_version_goes_on(old: ReleasedCluster) -> None:
-    after(old, Cluster(old.directory, old.runtime), before(old))
+@pytest.mark.parametrize("release", each_of(WHOLE_FLOW))
+def test_a_cluster_of_a_released_version_goes_on(release: str) -> None:
+    with released_cluster(release) as old:
+        third = old if release == LAST else ReleasedCluster(old.directory, old.runtime, ROOT)
+        after(third, Cluster(old.directory, old.runtime), before(old))

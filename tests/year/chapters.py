@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import re
 import shutil
 import signal
 import time
@@ -222,15 +221,9 @@ async def update(year: Year) -> None:
         site.install(year.programs)
         await site.run("veil evaluator install; systemctl restart veil-node; veil chain install; systemctl restart veil-chain")
         await year.recover()
-    first, second, _ = year.sites
-    for vote in (_of_the_upgrade_page("--least-version"), "veil policy set --channel standby"):
-        for site in (first, second):
-            year.say(await site.run(vote))
-    (code,) = re.findall(r"implementation: +(0x\w+)", await first.run(_of_the_upgrade_page("--only-code")))
-    for site in (first, second):
-        site.operator.knows(CODE=code)
-        year.say(await site.run(_of_the_upgrade_page("--code")))
-    assert code in await first.run("veil registry changes")
+    for site in year.sites[:2]:
+        year.say(await site.run(_of_the_upgrade_page("--least-version")))
+    await year.recover()
     assert [site.containers() for site in year.sites] == before
 
 

@@ -1,4 +1,4 @@
-"""Does what the manual's `systemctl start|stop|restart UNIT…` does, on machines that have no systemd. Runs with any release."""
+"""Does what the manual's `systemctl start|stop|restart UNIT…` does, on machines without systemd. It also runs with 0.9.0."""
 
 import asyncio
 import os
@@ -7,8 +7,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from veil.host.runtime.machine.detached import read_record
-from veil.node.founding.services import DetachedServices
+try:
+    from veil.host.runtime.machine.detached import read_record
+    from veil.node.founding.services import DetachedServices
+except ModuleNotFoundError:  # 0.9.0
+    from veil.founding.services import DetachedServices
+    from veil.runtime.machine.detached import read_record
 
 STOP_S = 60.0
 """The units' TimeoutStopSec."""

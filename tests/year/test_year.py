@@ -16,7 +16,7 @@ from tests.organisations.founders import Founders
 from tests.organisations.installed import ROOT, install
 from tests.organisations.organisations import Organisations
 from tests.storms.cluster import machines
-from tests.upgrade.released import check_out
+from tests.upgrade.released import LAST, check_out
 from tests.year.chapters import OF_A_NEW_CLUSTER, OF_A_RELEASED_CLUSTER
 from tests.year.year import Chapter, Year
 
@@ -28,14 +28,14 @@ LOGS = ROOT / ".artifacts" / "year"
 def test_a_new_cluster_lasts_its_first_year(tmp_path: Path) -> None:
     chapters = _chosen(OF_A_NEW_CLUSTER)
     with _year(install(tmp_path), LOGS / "new") as year:
-        asyncio.run(_play(year, year.programs, "\n\n", chapters))
+        asyncio.run(_play(year, year.programs, chapters))
 
 
 def test_a_released_cluster_is_updated_and_then_outlasts_a_machine(tmp_path: Path) -> None:
     chapters = _chosen(OF_A_RELEASED_CLUSTER)
-    released = install(tmp_path / "old", check_out("0.8.0", tmp_path))
+    released = install(tmp_path / "old", check_out(LAST, tmp_path))
     with _year(install(tmp_path), LOGS / "released") as year:
-        asyncio.run(_play(year, released, "\n", {"update": OF_A_RELEASED_CLUSTER["update"]} | chapters))
+        asyncio.run(_play(year, released, {"update": OF_A_RELEASED_CLUSTER["update"]} | chapters))
 
 
 def _chosen(chapters: Mapping[str, Chapter]) -> dict[str, Chapter]:
@@ -58,8 +58,8 @@ def _year(programs: Path, logs: Path) -> Iterator[Year]:
                 shutil.copy(log, logs / f"{log.parents[1].name}-{log.name}")
 
 
-async def _play(year: Year, programs: Path, defaults: str, chapters: Mapping[str, Chapter]) -> None:
-    await year.found(programs, defaults)
+async def _play(year: Year, programs: Path, chapters: Mapping[str, Chapter]) -> None:
+    await year.found(programs)
     await year.open_shops()
     async with year.under_load():
         for name, chapter in chapters.items():

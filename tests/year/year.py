@@ -56,8 +56,9 @@ class Year:
         await site.set_up(programs or self.programs)
         return site
 
-    async def found(self, programs: Path, defaults: str) -> None:
-        """Founds with the release in ``programs``. ``defaults`` accepts what `veil join` proposes."""
+    async def found(self, programs: Path) -> None:
+        """Founds with the release in ``programs``, and accepts what `veil join` proposes."""
+        defaults = "\n\n"
         self.sites += [await self.new_site(name, programs) for name in ORGANISATIONS]
         founders, operators = self.founders, [site.operator for site in self.sites]
         await founders.types(operators[0], "1. Found", "\n\n" + defaults).ends()
