@@ -31,9 +31,9 @@ from veil.client import kubeconfig
 from veil.client.api import ApiClient
 from veil.client.kinds import GITSOURCES, GROUP, VERSION, Obj
 from veil.errors import InvalidInput
-from veil.features.gitops.cluster import Cluster, SyncApi, owned_by
-from veil.features.gitops.deletion import SourceDeletion
-from veil.features.gitops.sync import Syncer
+from veil.features.gitops.sync.cluster import Cluster, SyncApi, owned_by
+from veil.features.gitops.sync.deletion import SourceDeletion
+from veil.features.gitops.sync.syncer import Syncer
 from veil.features.gitops.unforeseen import as_veil_error
 from veil.model.kube_rules.duration import parse_duration
 from veil.model.manifest.withheld import withheld_from

@@ -1,7 +1,17 @@
 """Holds what a node can do without. A feature is one folder here, and its name in :data:`FEATURES`.
 
 A cluster places and runs workloads with none of them, and no part below imports one. The command finds what a feature adds by
-the names of its modules, and hands that to the node.
+the names of its modules, and hands that to the node. Each of these modules is optional:
+
+- ``capability``: what it adds to a node (:mod:`veil.node.ports.capability`).
+- ``api``: its routes and its rules for writes, which its capability returns (:mod:`veil.api.extension`).
+- ``messages``: what it sends to other nodes. Each request also needs its line in :mod:`veil.secrecy.access.table`.
+- ``commands``: a package with a module for each of its ``COMMANDS``, which `veil --help` lists behind the command ``AFTER``.
+- ``explanations``: its ``REASONS`` for `veil why` and the console, and their ``SUBJECT`` in the manual.
+- ``claim_notes``: ``claim_notes(workload, replica, claims)`` adds to `veil why` if a replica waits for its data's node.
+- ``room_notes``: ``room_notes(nodes)`` adds to `veil why` if a replica fits on no node.
+- ``checks``: ``findings(settings)`` adds to `veil doctor --dir`.
+- ``runtime_checks``: ``findings(settings)`` checks the runtime there, on a node whose runtime is its ``RUNTIME``.
 """
 
 from importlib import import_module

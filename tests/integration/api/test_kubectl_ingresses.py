@@ -6,7 +6,7 @@ from typing import Any
 
 from tests.doubles.api import FakeNode
 from tests.integration.services.site_machine import a_certificate
-from veil.features.web_sites.certified import names_in, pem_of
+from veil.features.web_sites.node.certified import names_in, pem_of
 
 Run = Callable[..., Awaitable[Any]]
 

@@ -15,9 +15,9 @@ from tests.unit.features.gitops.memory_commit import flux
 from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES, WORKLOADS
 from veil.errors import StepWaits
-from veil.features.gitops.cluster import Cluster, resource_of
 from veil.features.gitops.fetch.repositories import Repositories
-from veil.features.gitops.sync import Syncer
+from veil.features.gitops.sync.cluster import Cluster, resource_of
+from veil.features.gitops.sync.syncer import Syncer
 
 RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile"
 

@@ -15,7 +15,7 @@ from msgspec import structs
 from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import Machine
 from veil.base.types import Obj
-from veil.features.web_sites.planning import plan_sites
+from veil.features.web_sites.node.planning import plan_sites
 from veil.host.services.carrier.sites import PROGRAM
 from veil.model.manifest.validation.validate import read
 

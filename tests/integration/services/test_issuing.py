@@ -15,8 +15,8 @@ from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import Machine, a_certificate
 from tests.waiting import blocking_until
 from veil.errors import Refused
-from veil.features.web_sites.certified import names_in
-from veil.features.web_sites.issuing import Order, issue
+from veil.features.web_sites.node.certified import names_in
+from veil.features.web_sites.node.issuing import Order, issue
 from veil.host.services.state import Certificate
 
 pytestmark = [

@@ -21,10 +21,10 @@ from veil.api.verbs import STRATEGIC
 from veil.base.types import Digest, Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import DEPLOYMENTS, Resource
-from veil.features.gitops.cluster import Cluster
 from veil.features.gitops.owner import OWNER, mark
-from veil.features.gitops.plan import DescribedObject, Facts, plan
-from veil.features.gitops.trials import Trials
+from veil.features.gitops.sync.cluster import Cluster
+from veil.features.gitops.sync.plan import DescribedObject, Facts, plan
+from veil.features.gitops.sync.trials import Trials
 from veil.model.manifest.kubernetes.deployments import workload_of
 from veil.model.manifest.validation.validate import validate_object
 from veil.model.manifest.values.container_resources import RESERVED_ONLY

@@ -8,9 +8,9 @@ from controllers.gitsource import GitSourceController
 from tests.unit.controllers.gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
 from veil.base.types import SystemRandom
 from veil.client.kinds import GITSOURCES
-from veil.features.gitops.cluster import Cluster
-from veil.features.gitops.deletion import SourceDeletion
-from veil.features.gitops.sync import Syncer
+from veil.features.gitops.sync.cluster import Cluster
+from veil.features.gitops.sync.deletion import SourceDeletion
+from veil.features.gitops.sync.syncer import Syncer
 
 INTERVAL_S = 60.0
 LONG_S = 3000.0

@@ -226,7 +226,7 @@ async def _previewed(node: FakeNode, directory: Path) -> None:
     )
     previews = Previews(node.store, node.socket, directory, operator=OPERATOR)
     name = a_gitsource()["metadata"]["name"]
-    with patch("veil.features.gitops.sync.Syncer.preview", AsyncMock(return_value=found)):
+    with patch("veil.features.gitops.sync.syncer.Syncer.preview", AsyncMock(return_value=found)):
         node.previewer.previews[name] = await previews.preview("default", name)
 
 

@@ -257,7 +257,7 @@ def given_objects(
 
 
 def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict[str, Obj]":
-    from veil.features.gitops.cluster import CONTENT_KINDS, resource_of, stored_specs
+    from veil.features.gitops.sync.cluster import CONTENT_KINDS, resource_of, stored_specs
 
     if connection is None:
         return {}

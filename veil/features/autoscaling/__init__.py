@@ -1,8 +1,5 @@
-"""Decides how many replicas a HorizontalPodAutoscaler wants. Pure: :mod:`.autoscaling.node` measures, writes and has the clock.
+"""Scales workloads as their HorizontalPodAutoscalers say.
 
-Each periodic evaluation of an autoscaler is called a *look*.
-
-The algorithm is Kubernetes' (https://kubernetes.io/docs/tasks/run-application/horizontal-pod-autoscale/#algorithm-details), with
-one more limit on growth: each new replica needs a placement that asks other organisations' nodes
-(:mod:`veil.features.autoscaling.budget`).
+``rules`` decides how many replicas one wants, and is pure. ``node`` measures, writes that number, and shares the statuses by
+``messages``. ``capability`` adds this to the node, and ``api`` to its API. ``explanations`` is for `veil why`.
 """

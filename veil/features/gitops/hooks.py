@@ -16,7 +16,7 @@ PRE_DELETE = "pre-delete"
 POST_DELETE = "post-delete"
 
 STORED_PREFIX = "veil-delete-hooks-"
-"""The Secrets of :mod:`veil.features.gitops.order.stored_hooks` have such names."""
+"""The Secrets of :mod:`veil.features.gitops.sync.order.stored_hooks` have such names."""
 
 
 class SyncPhase(IntEnum):

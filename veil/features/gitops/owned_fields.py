@@ -10,8 +10,8 @@ from copy import deepcopy
 
 from veil.base.types import ALIAS, Obj
 from veil.features.gitops.editors import with_mark
-from veil.features.gitops.nested import PERSONAL
 from veil.features.gitops.owner import OWNER, Identity, mark
+from veil.features.gitops.sync.nested import PERSONAL
 from veil.model.kube_rules.field_paths import ITEM, Path, fields_of, remove_field
 from veil.model.manifest.values.container_resources import RESERVED_ONLY, is_reserved_only
 from veil.model.manifest.withheld import WITHHELD

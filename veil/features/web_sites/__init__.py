@@ -1,1 +1,5 @@
-"""Plans the web sites that this node serves to outside clients, shows their status, and gets their certificates."""
+"""Serves the web sites of Ingresses to outside clients.
+
+``node`` plans the sites, gets their certificates, and passes both to the carrier, whose process runs haproxy
+(:mod:`veil.host.services.carrier.haproxy`). ``capability`` adds this to the node. ``explanations`` is for `veil why`.
+"""

@@ -2,10 +2,10 @@
 
 from functools import partial
 
-from veil.features.web_sites.certificates import PERIOD_S as CERTIFICATES_S
-from veil.features.web_sites.certificates import SiteCertificates
-from veil.features.web_sites.certified import pem_in
-from veil.features.web_sites.directory import SiteDirectory, SiteHost
+from veil.features.web_sites.node.certificates import PERIOD_S as CERTIFICATES_S
+from veil.features.web_sites.node.certificates import SiteCertificates
+from veil.features.web_sites.node.certified import pem_in
+from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
 from veil.host.services.state import Site
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic

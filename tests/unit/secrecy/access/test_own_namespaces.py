@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.node.world import HELLO, OPERATOR
 from tests.unit.secrecy.access.whole_node import whole_node
-from veil.features.gitops.cluster import owned_by
+from veil.features.gitops.sync.cluster import owned_by
 
 STRANGER, ORGANISATION = "0x" + "7" * 40, "0x" + "8" * 40
 ROLE = b"r" * 32

@@ -14,13 +14,13 @@ from datetime import datetime
 from veil.api.kubernetes.use import UseSource
 from veil.base.types import Clock, Obj, rfc3339
 from veil.errors import Conflict, Refused, VeilError
-from veil.features.autoscaling.behavior import ScalingHistory
-from veil.features.autoscaling.budget import GrowthBudget
-from veil.features.autoscaling.decision import ABLE, ScaledWorkload, ScalingDecision, ScalingVerdict, decide
 from veil.features.autoscaling.node.statuses import AutoscalerStatuses
-from veil.features.autoscaling.readings import CpuCount, counts_of, loads_of, waiting_of
-from veil.features.autoscaling.status import not_rescaled, rescaled, status_of
-from veil.features.autoscaling.targets import ScaleTarget, target_of
+from veil.features.autoscaling.rules.behavior import ScalingHistory
+from veil.features.autoscaling.rules.budget import GrowthBudget
+from veil.features.autoscaling.rules.decision import ABLE, ScaledWorkload, ScalingDecision, ScalingVerdict, decide
+from veil.features.autoscaling.rules.readings import CpuCount, counts_of, loads_of, waiting_of
+from veil.features.autoscaling.rules.status import not_rescaled, rescaled, status_of
+from veil.features.autoscaling.rules.targets import ScaleTarget, target_of
 from veil.model.manifest.autoscalers import KIND, target_name
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore

@@ -13,7 +13,6 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Clock, Obj, PeerId, metadata_of, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import VeilError
-from veil.features.autoscaling.decision import ABLE, ScalingVerdict
 from veil.features.autoscaling.messages import (
     AUTOSCALER_STATUS_MAX_BYTES,
     AUTOSCALERS_MAX,
@@ -21,7 +20,8 @@ from veil.features.autoscaling.messages import (
     AutoscalersQuestion,
     AutoscalerStatus,
 )
-from veil.features.autoscaling.status import news, status_of
+from veil.features.autoscaling.rules.decision import ABLE, ScalingVerdict
+from veil.features.autoscaling.rules.status import news, status_of
 from veil.model.manifest.autoscalers import KIND
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore

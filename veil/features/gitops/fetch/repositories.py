@@ -38,7 +38,7 @@ async def _owns_all(_: str) -> bool:
 
 
 class Repositories:
-    """Implements :class:`veil.features.gitops.commit_reader.Git`. ``folder`` is this process' own, for what is fetched.
+    """Implements :class:`veil.features.gitops.sync.commit_reader.Git`. ``folder`` is this process' own, for what is fetched.
 
     The author of a GitSource need not run the node that reads it. So ``local`` are the folders of this machine whose repositories
     may be read, and ``hosts`` the servers that may be asked besides public ones (:class:`veil.base.outbound.hosts.Hosts`).

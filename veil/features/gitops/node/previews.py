@@ -53,9 +53,9 @@ class Previews:
 
         The modules that read repositories are imported at the first preview.
         """
-        from veil.features.gitops.cluster import Cluster, owned_by
         from veil.features.gitops.fetch.repositories import Repositories
-        from veil.features.gitops.sync import Syncer
+        from veil.features.gitops.sync.cluster import Cluster, owned_by
+        from veil.features.gitops.sync.syncer import Syncer
 
         source = self._store.get("GitSource", namespace, name)
         if withheld_from(source):

@@ -9,12 +9,12 @@ import pytest
 from veil.base.outbound.hosts import Hosts
 from veil.base.types import Obj
 from veil.client.kinds import NAMESPACES, Resource
-from veil.features.gitops.cluster import owned_by
 from veil.features.gitops.fetch import repositories
 from veil.features.gitops.fetch.address import Remote
 from veil.features.gitops.fetch.fetchd import FetchAnswer
 from veil.features.gitops.fetch.refs import ResolvedRef
 from veil.features.gitops.fetch.repositories import AT_ONCE, PATIENCE_S, Repositories
+from veil.features.gitops.sync.cluster import owned_by
 
 pytestmark = pytest.mark.looptime
 

@@ -4,7 +4,7 @@ import pytest
 
 from veil.base.types import Obj
 from veil.errors import ManifestInvalid
-from veil.features.web_sites.planning import plan_sites
+from veil.features.web_sites.node.planning import plan_sites
 from veil.model.manifest.validation.validate import validate_object
 
 BACKEND = {"service": {"name": "web", "port": {"number": 80}}}

@@ -7,7 +7,7 @@ from tests.doubles.api import FakeNode
 from veil.base.types import Obj
 from veil.client.kinds import HTTPROUTES, NETWORKING_INGRESSES
 from veil.errors import ManifestInvalid
-from veil.features.web_sites.planning import MALFORMED, SitePlan, plan_sites
+from veil.features.web_sites.node.planning import MALFORMED, SitePlan, plan_sites
 from veil.host.services.state import SiteRoute
 from veil.model.manifest.validation.validate import read
 

@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from veil.base.types import Obj
-from veil.features.autoscaling.behavior import DOWN, UP, ScalingHistory, change_max, stabilised
-from veil.features.autoscaling.proposals import Requests, propose
-from veil.features.autoscaling.readings import ReplicaLoad
+from veil.features.autoscaling.rules.behavior import DOWN, UP, ScalingHistory, change_max, stabilised
+from veil.features.autoscaling.rules.proposals import Requests, propose
+from veil.features.autoscaling.rules.readings import ReplicaLoad
 from veil.model.manifest.autoscalers import metrics_of
 
 ABLE = "AbleToScale"

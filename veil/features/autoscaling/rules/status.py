@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from veil.base.types import Obj, rfc3339
 from veil.errors import VeilError
-from veil.features.autoscaling.decision import ABLE, ACTIVE, ScalingDecision, ScalingVerdict
+from veil.features.autoscaling.rules.decision import ABLE, ACTIVE, ScalingDecision, ScalingVerdict
 from veil.model.manifest.values.conditions import conditions_of, new_condition
 
 RESCALED = "SucceededRescale"

@@ -4,11 +4,11 @@ import base64
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.unit.features.web_sites.ingresses import BEGIN, OBJECTS, a_certificate, an_ingress, backend
+from tests.unit.features.web_sites.node.ingresses import BEGIN, OBJECTS, a_certificate, an_ingress, backend
 from veil.base.types import Obj
-from veil.features.web_sites.certificates import is_due
-from veil.features.web_sites.certified import pem_in
-from veil.features.web_sites.planning import SitePlan, plan_sites
+from veil.features.web_sites.node.certificates import is_due
+from veil.features.web_sites.node.certified import pem_in
+from veil.features.web_sites.node.planning import SitePlan, plan_sites
 from veil.host.services.state import SiteRoute
 
 

@@ -13,17 +13,17 @@ import msgspec
 from veil.base.types import Obj
 from veil.features.gitops import hooks
 from veil.features.gitops.build.units import ROOT
-from veil.features.gitops.cluster import Cluster
-from veil.features.gitops.commit_reader import ReadCommit
 from veil.features.gitops.hooks import FAILED, SUCCEEDED, SyncPhase
-from veil.features.gitops.order.health import Unhealthy, health_problem
-from veil.features.gitops.order.progress import UnitProgress, continued, recorded
-from veil.features.gitops.order.runs import is_run, start_run
-from veil.features.gitops.order.steps import StepName, steps_of
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import Facts, SyncPlan
-from veil.features.gitops.reports import SyncReport
 from veil.features.gitops.status import digest_of
+from veil.features.gitops.sync.cluster import Cluster
+from veil.features.gitops.sync.commit_reader import ReadCommit
+from veil.features.gitops.sync.order.health import Unhealthy, health_problem
+from veil.features.gitops.sync.order.progress import UnitProgress, continued, recorded
+from veil.features.gitops.sync.order.runs import is_run, start_run
+from veil.features.gitops.sync.order.steps import StepName, steps_of
+from veil.features.gitops.sync.plan import Facts, SyncPlan
+from veil.features.gitops.sync.reports import SyncReport
 from veil.model.manifest.schemas import identity_of
 
 

@@ -44,7 +44,7 @@ class DescribedObject(NamedTuple):
     obj: Obj
     """This is the object as the commit has it."""
     shown: Obj
-    """This is the stored object as the API would show it once ``obj`` is applied: see :mod:`veil.features.gitops.trials`."""
+    """This is the stored object as the API would show it once ``obj`` is applied: see :mod:`veil.features.gitops.sync.trials`."""
     digest: str = ""
     """This is the digest of ``obj``."""
     written_as: str = ""

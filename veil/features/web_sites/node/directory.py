@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from veil.base.types import Clock, Obj, PeerId, rfc3339
-from veil.features.web_sites.certificates import SiteCertificates
-from veil.features.web_sites.planning import Problem, key_of, plan_sites
+from veil.features.web_sites.node.certificates import SiteCertificates
+from veil.features.web_sites.node.planning import Problem, key_of, plan_sites
 from veil.host.services.proxy import ProxyStatus, mark
 from veil.host.services.supervisor import CarrierSupervisor
 from veil.model.manifest.values.conditions import conditions_of, find_condition, new_condition
@@ -38,7 +38,7 @@ class SiteHost:
     addresses: Callable[[], Sequence[str]]
     """Returns the addresses at which clients reach the node."""
     certificate: Callable[[], str]
-    """Returns the operator's own certificate: ``own`` of :func:`veil.features.web_sites.planning.plan_sites`."""
+    """Returns the operator's own certificate: ``own`` of :func:`veil.features.web_sites.node.planning.plan_sites`."""
 
 
 class SiteDirectory:

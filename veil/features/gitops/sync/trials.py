@@ -8,15 +8,15 @@ from collections.abc import Callable, Mapping
 from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES
 from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
-from veil.features.gitops import nested
-from veil.features.gitops.cluster import Cluster, together
-from veil.features.gitops.commit_reader import NOTHING_APPLIED
 from veil.features.gitops.hooks import is_hook
 from veil.features.gitops.owned_fields import as_applied
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import DescribedObject
 from veil.features.gitops.retention import is_left_alone
 from veil.features.gitops.status import digest_of
+from veil.features.gitops.sync import nested
+from veil.features.gitops.sync.cluster import Cluster, together
+from veil.features.gitops.sync.commit_reader import NOTHING_APPLIED
+from veil.features.gitops.sync.plan import DescribedObject
 
 
 class Trials:

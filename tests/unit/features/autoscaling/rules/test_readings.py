@@ -3,7 +3,7 @@
 from typing import Any
 
 from veil.base.types import Obj, rfc3339
-from veil.features.autoscaling.readings import NODE_LOST, ReplicaLoad, counts_of, loads_of, waiting_of
+from veil.features.autoscaling.rules.readings import NODE_LOST, ReplicaLoad, counts_of, loads_of, waiting_of
 from veil.model.wire.peers.use import ContainerFigures, InstanceUse
 from veil.secrecy.placement import reasons
 

@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from veil.base.types import Obj
-from veil.features.gitops.commit_reader import CommitReader
 from veil.features.gitops.fetch.fetchd import FetchAnswer
+from veil.features.gitops.sync.commit_reader import CommitReader
 
 
 def source(namespace: str = "shop", url: str = "https://git.example.org/private") -> Obj:

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from veil.base.types import Obj
-from veil.features.autoscaling.behavior import ScalingHistory
-from veil.features.autoscaling.budget import GrowthBudget
-from veil.features.autoscaling.decision import ABLE, ACTIVE, LIMITED, ScaledWorkload, ScalingDecision, decide
-from veil.features.autoscaling.readings import ReplicaLoad
+from veil.features.autoscaling.rules.behavior import ScalingHistory
+from veil.features.autoscaling.rules.budget import GrowthBudget
+from veil.features.autoscaling.rules.decision import ABLE, ACTIVE, LIMITED, ScaledWorkload, ScalingDecision, decide
+from veil.features.autoscaling.rules.readings import ReplicaLoad
 from veil.model.manifest.autoscalers import cpu_metric
 
 LOOK_S = 15

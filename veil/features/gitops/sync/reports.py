@@ -11,9 +11,7 @@ from dataclasses import dataclass, field
 from veil.base.types import Obj, metadata_of
 from veil.client.kinds import EVENTS, GITSOURCES
 from veil.errors import FieldError, StepWaits, VeilError
-from veil.features.gitops.cluster import SyncApi
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import Left
 from veil.features.gitops.status import (
     counted,
     digests_of,
@@ -22,6 +20,8 @@ from veil.features.gitops.status import (
     inventory_of,
     listed,
 )
+from veil.features.gitops.sync.cluster import SyncApi
+from veil.features.gitops.sync.plan import Left
 from veil.features.gitops.unforeseen import as_veil_error
 from veil.model.manifest.finalizers.sync_state import SyncState, conditions
 
@@ -88,7 +88,7 @@ class SyncReport:
             await self._write({"inventory": inventory}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
 
     async def progressed(self, units: list[Obj]) -> None:
-        """Anchors how far the units have got: see :mod:`veil.features.gitops.order.progress`."""
+        """Anchors how far the units have got: see :mod:`veil.features.gitops.sync.order.progress`."""
         if units != self._status.get("units"):
             commit = self._status["lastAttemptedCommit"]
             await self._write({"units": units}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))

@@ -14,7 +14,7 @@ from veil.errors import FieldError, ManifestInvalid
 from veil.features.gitops.build.units import ROOT, SyncUnit
 from veil.features.gitops.hooks import SyncPhase, is_hook, phases_of, runs_alone, wave_of
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import DescribedObject
+from veil.features.gitops.sync.plan import DescribedObject
 
 _END = len(SyncPhase)
 """Each unit ends with a step of this phase, which has no objects."""

@@ -45,7 +45,7 @@ class Issued(msgspec.Struct, frozen=True, kw_only=True):
 async def issue(order: Order) -> Issued:
     """Carries out ``order`` in a process that ends when its caller stops waiting. Raises Refused with what the server says."""
     process = await subprocesses.start(
-        *(sys.executable, "-m", "veil.features.web_sites.issuing"),
+        *(sys.executable, "-m", "veil.features.web_sites.node.issuing"),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         env=environment(*OUTSIDE) | ({"REQUESTS_CA_BUNDLE": order.authorities} if order.authorities else {}),

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from veil.base.types import Obj
 from veil.errors import InvalidInput, ManifestInvalid
-from veil.features.autoscaling.decision import ABLE, ACTIVE, FOUND, ScalingVerdict
-from veil.features.autoscaling.proposals import Requests
+from veil.features.autoscaling.rules.decision import ABLE, ACTIVE, FOUND, ScalingVerdict
+from veil.features.autoscaling.rules.proposals import Requests
 from veil.model.manifest.autoscalers import KIND, PARSERS, scales, scaling
 from veil.model.manifest.sidecars import lasting
 from veil.model.manifest.validation.validate import validate_object

@@ -1,11 +1,11 @@
 """Starts a run of a hook, and recognizes it by its label."""
 
 from veil.base.types import Obj
-from veil.features.gitops.cluster import Cluster
 from veil.features.gitops.hooks import RUN, for_run
-from veil.features.gitops.order.health import Unhealthy
 from veil.features.gitops.owned_fields import as_applied
-from veil.features.gitops.plan import DescribedObject
+from veil.features.gitops.sync.cluster import Cluster
+from veil.features.gitops.sync.order.health import Unhealthy
+from veil.features.gitops.sync.plan import DescribedObject
 from veil.model.manifest.ending import is_to_end
 from veil.model.manifest.schemas import identity_of
 

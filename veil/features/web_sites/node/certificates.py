@@ -12,9 +12,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from veil.base.types import Clock, Obj
 from veil.errors import VeilError
-from veil.features.web_sites.certified import CERTIFICATE, KEY, TLS, names_in, span_of, text_of
-from veil.features.web_sites.issuing import Issued, Order, issue
-from veil.features.web_sites.planning import ACCOUNT, THUMBPRINT, Key, Problem, is_sound, key_of
+from veil.features.web_sites.node.certified import CERTIFICATE, KEY, TLS, names_in, span_of, text_of
+from veil.features.web_sites.node.issuing import Issued, Order, issue
+from veil.features.web_sites.node.planning import ACCOUNT, THUMBPRINT, Key, Problem, is_sound, key_of
 from veil.host.services.state import Site
 from veil.model.manifest.network.http_routes import with_rules
 from veil.model.manifest.network.ingresses import hosts

@@ -11,7 +11,7 @@ from msgspec import structs
 
 from veil.base.types import Obj
 from veil.errors import InvalidInput
-from veil.features.web_sites.certified import end_of, names_in, pem_of
+from veil.features.web_sites.node.certified import end_of, names_in, pem_of
 from veil.host.services.state import Certificate, Site, SiteRoute
 from veil.model.manifest.network import http_routes
 from veil.model.manifest.network.ingresses import broken, hosts

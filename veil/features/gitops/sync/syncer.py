@@ -23,19 +23,19 @@ from veil.errors import (
     StepWaits,
     VeilError,
 )
-from veil.features.gitops.autoscaled import overruled, with_counts
 from veil.features.gitops.build.random_values import with_stored_draws
-from veil.features.gitops.cluster import Cluster, SyncApi, together
-from veil.features.gitops.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as
-from veil.features.gitops.order.advance import SyncObstacle, SyncPass
-from veil.features.gitops.order.progress import suspended_objects
-from veil.features.gitops.order.removal import HookedRemoval
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
 from veil.features.gitops.render.secrecy import concealed_change, without_secrets
-from veil.features.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.features.gitops.status import counted, digests_of, display_name, inventory_of, listed
-from veil.features.gitops.trials import Trials
+from veil.features.gitops.sync.autoscaled import overruled, with_counts
+from veil.features.gitops.sync.cluster import Cluster, SyncApi, together
+from veil.features.gitops.sync.commit_reader import CommitReader, Git, R, ReadCommit, is_new_commit, read_as
+from veil.features.gitops.sync.order.advance import SyncObstacle, SyncPass
+from veil.features.gitops.sync.order.progress import suspended_objects
+from veil.features.gitops.sync.order.removal import HookedRemoval
+from veil.features.gitops.sync.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
+from veil.features.gitops.sync.reports import SHORT_DIGITS, Synced, SyncReport
+from veil.features.gitops.sync.trials import Trials
 from veil.model.manifest.schemas import APPLIED_TOGETHER, identity_of
 from veil.model.manifest.withheld import withheld_from
 

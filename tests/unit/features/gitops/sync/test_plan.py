@@ -10,7 +10,7 @@ from veil.base.types import Obj
 from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.owned_fields import SYNC, as_applied
 from veil.features.gitops.owner import OWNER, Identity, is_owned, mark
-from veil.features.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan
+from veil.features.gitops.sync.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan
 
 ME, OTHER = "uid-me", "uid-other"
 ABOUT_TO_BE_MADE = ""

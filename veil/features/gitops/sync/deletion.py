@@ -9,13 +9,13 @@ from typing import Protocol
 
 from veil.base.types import Obj, metadata_of
 from veil.client.kinds import GITSOURCES
-from veil.features.gitops.cluster import SyncApi
-from veil.features.gitops.reports import SyncReport
+from veil.features.gitops.sync.cluster import SyncApi
+from veil.features.gitops.sync.reports import SyncReport
 from veil.model.manifest.finalizers.git_sources import FINALIZER, with_finalizer
 
 
 class Remover(Protocol):
-    """Removes what a source has applied (:class:`veil.features.gitops.sync.Syncer`)."""
+    """Removes what a source has applied (:class:`veil.features.gitops.sync.syncer.Syncer`)."""
 
     async def remove_all(self, source: Obj) -> None: ...
 

@@ -10,7 +10,7 @@ from fractions import Fraction
 from math import ceil
 
 from veil.base.types import Obj
-from veil.features.autoscaling.readings import ReplicaLoad
+from veil.features.autoscaling.rules.readings import ReplicaLoad
 from veil.model.kube_rules.quantity import format_bytes, format_cpu
 from veil.model.manifest.autoscalers import FIELDS, MEASURED, PARSERS, tolerance_milli
 

@@ -10,13 +10,13 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.features.web_sites.ingresses import OBJECTS, a_certificate, an_ingress
+from tests.unit.features.web_sites.node.ingresses import OBJECTS, a_certificate, an_ingress
 from tests.unit.node.world import World
 from veil.base.types import Obj, PeerId
 from veil.errors import Refused
-from veil.features.web_sites.certificates import AGAIN_S, SETTLED_S, SiteCertificates
-from veil.features.web_sites.directory import SiteDirectory, SiteHost
-from veil.features.web_sites.issuing import Issued, Order
+from veil.features.web_sites.node.certificates import AGAIN_S, SETTLED_S, SiteCertificates
+from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
+from veil.features.web_sites.node.issuing import Issued, Order
 from veil.host.services import proxy
 from veil.host.services.state import STATE, StateFile
 from veil.host.services.supervisor import CarrierSupervisor

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 
 from veil.base.types import Obj
 from veil.features.gitops.owner import Identity
-from veil.features.gitops.plan import DescribedObject
+from veil.features.gitops.sync.plan import DescribedObject
 from veil.model.manifest.autoscalers import KIND, scaling
 
 

@@ -8,16 +8,16 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 
 from veil.base.types import Obj
 from veil.errors import InvalidInput, StepFailed, StepWaits, VeilError
-from veil.features.gitops.cluster import Cluster
 from veil.features.gitops.hooks import POST_DELETE, PRE_DELETE
-from veil.features.gitops.order.health import Unhealthy, health_problem
-from veil.features.gitops.order.runs import is_run, start_run
-from veil.features.gitops.order.stored_hooks import StoredHooks, stored_in
 from veil.features.gitops.owned_fields import as_applied
 from veil.features.gitops.owner import Identity, is_owned
-from veil.features.gitops.plan import DescribedObject, Facts, SyncPlan, holds_hooks
 from veil.features.gitops.retention import why_kept
 from veil.features.gitops.status import digest_of, display_name
+from veil.features.gitops.sync.cluster import Cluster
+from veil.features.gitops.sync.order.health import Unhealthy, health_problem
+from veil.features.gitops.sync.order.runs import is_run, start_run
+from veil.features.gitops.sync.order.stored_hooks import StoredHooks, stored_in
+from veil.features.gitops.sync.plan import DescribedObject, Facts, SyncPlan, holds_hooks
 from veil.model.manifest.schemas import identity_of
 
 
