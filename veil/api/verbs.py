@@ -49,14 +49,12 @@ from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.cluster.channel.remarks import remark
 from veil.errors import AlreadyExists, Conflict, FieldError, Forbidden, InvalidInput, ManifestInvalid, NotFound
-from veil.features.gitops.editors import is_marked
 from veil.model.kube_rules import patches
 from veil.model.kube_rules.selectors import Match, dig, lasting, selector
 from veil.model.kube_rules.strategic import strategic as strategic_merge
 from veil.model.manifest import earlier_releases
 from veil.model.manifest.claims import terminating as claim_terminating
 from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
-from veil.model.manifest.git_sources import unmasked
 from veil.model.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.model.manifest.kubernetes.disruption_budgets import is_unshared
 from veil.model.manifest.kubernetes.once import is_once
@@ -66,6 +64,8 @@ from veil.model.manifest.network.node_ports import with_node_ports
 from veil.model.manifest.records import record_of
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.validation import secret_reach
+from veil.model.manifest.validation.credentials import unmasked
+from veil.model.manifest.validation.editors import is_marked
 from veil.model.manifest.values.confidential import as_undecided, is_undecided, public_warnings, with_confidential
 from veil.model.manifest.values.located import Path, as_is
 from veil.model.store.names import find_public

@@ -15,8 +15,8 @@ from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefN
 from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.build.random_values import RandomFields
 from veil.features.gitops.build.units import SyncUnit
-from veil.model.manifest.git_sources import masked, unmasked
 from veil.model.manifest.kubernetes.shared_names import written_as
+from veil.model.manifest.validation.credentials import masked, unmasked
 from veil.model.manifest.validation.validate import default, validate_object
 from veil.model.manifest.withheld import withheld_from
 

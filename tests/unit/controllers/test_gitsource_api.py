@@ -14,11 +14,12 @@ from tests.unit.controllers.gitsource_doubles import MemoryGit
 from veil.base.types import Obj
 from veil.client.kinds import CLAIMS, GITSOURCES, NAMESPACES, STATEFULSETS, WORKLOADS
 from veil.client.requests import MERGE
-from veil.features.gitops.editors import AS_EDITOR, is_marked
-from veil.features.gitops.owned_fields import FROM_GIT, KEPT_NOTES
+from veil.features.gitops.owned_fields import KEPT_NOTES
 from veil.features.gitops.sync.cluster import Cluster
 from veil.features.gitops.sync.reports import SyncReport
 from veil.features.gitops.sync.syncer import Syncer
+from veil.model.manifest.git_sources import FROM_GIT
+from veil.model.manifest.validation.editors import AS_EDITOR, is_marked
 from veil.model.manifest.validation.pod_security import ENFORCE
 from veil.model.manifest.validation.validate import validate_object
 

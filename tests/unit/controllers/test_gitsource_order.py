@@ -9,8 +9,8 @@ from tests.unit.controllers.gitsource_doubles import workload
 from tests.unit.controllers.gitsource_world import Killed, World
 from veil.base.types import Obj
 from veil.features.gitops.build.units import SyncUnit
-from veil.features.gitops.editors import is_marked
 from veil.model.manifest.fates.marks import ARGO_HOOK, DELETE_POLICIES, HELM_HOOK, HOOK_WEIGHT, SYNC_WAVE
+from veil.model.manifest.validation.editors import is_marked
 from veil.model.manifest.withheld import WITHHELD
 
 pytestmark = pytest.mark.looptime

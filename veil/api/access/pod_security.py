@@ -13,14 +13,14 @@ from veil.api.ports import Caller, ObjectWriter
 from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
-from veil.features.gitops import editors
-from veil.features.gitops.owned_fields import FROM_GIT, lists_fields
 from veil.model.manifest import autoscalers, own_names
 from veil.model.manifest.backups import backup_rules
 from veil.model.manifest.claims import claims_of
+from veil.model.manifest.git_sources import FROM_GIT, lists_fields
 from veil.model.manifest.kubernetes.cronjobs import LABEL_CRONJOB
 from veil.model.manifest.kubernetes.forms import FORMS
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.model.manifest.validation import editors
 from veil.model.manifest.validation.lost_limits import is_run, zero_sizes
 from veil.model.manifest.validation.pod_security import (
     BASELINE,

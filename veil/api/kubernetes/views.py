@@ -33,12 +33,12 @@ from veil.client.kinds import (
 )
 from veil.errors import InvalidInput
 from veil.model.manifest.ending import ended
-from veil.model.manifest.git_sources import masked
 from veil.model.manifest.kubernetes import bare_pods, controller_revisions, deployments, jobs, volume_claims
 from veil.model.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.model.manifest.kubernetes.init_resources import in_template
 from veil.model.manifest.kubernetes.task_pools import is_pool
 from veil.model.manifest.sidecars import lasting
+from veil.model.manifest.validation.credentials import masked
 from veil.model.manifest.values.whole_figures import with_whole_figures
 from veil.model.rollout import runs
 from veil.model.rollout.instance import desired_of, observed_of

@@ -11,7 +11,7 @@ from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kinds import CLAIMS, CRONJOBS, GITSOURCES, GROUP, NAMESPACES, WORKLOADS, Resource
 from veil.client.requests import PERMITTED, Call
 from veil.errors import Forbidden, NotFound
-from veil.features.gitops.editors import AS_EDITOR, is_marked
+from veil.model.manifest.validation.editors import AS_EDITOR, is_marked
 from veil.model.manifest.validation.lost_limits import zero_sizes
 from veil.model.manifest.validation.pod_security import BASELINE, PRIVILEGED, level_of, opening_command, violations
 

@@ -50,7 +50,7 @@ def diff(
     from veil.client.command_line.differences import difference
     from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
-    from veil.model.manifest.git_sources import masked
+    from veil.model.manifest.validation.credentials import masked
     from veil.model.manifest.validation.validate import default
     from veil.model.manifest.values.confidential import with_confidential
 

@@ -9,10 +9,10 @@ import hashlib
 from copy import deepcopy
 
 from veil.base.types import ALIAS, Obj
-from veil.features.gitops.editors import with_mark
 from veil.features.gitops.owner import OWNER, Identity, mark
-from veil.features.gitops.sync.nested import PERSONAL
 from veil.model.kube_rules.field_paths import ITEM, Path, fields_of, remove_field
+from veil.model.manifest.git_sources import FIELD_LIST, FROM_GIT, PERSONAL, lists_fields
+from veil.model.manifest.validation.editors import with_mark
 from veil.model.manifest.values.container_resources import RESERVED_ONLY, is_reserved_only
 from veil.model.manifest.withheld import WITHHELD
 from veil.model.rollout.names import SUPPLIED, TEMPLATE_GENERATION
@@ -20,13 +20,9 @@ from veil.model.rollout.names import SUPPLIED, TEMPLATE_GENERATION
 SYNC = "veil-gitops"
 """This is the field manager of every sync."""
 
-FROM_GIT = "veil.dev/annotations-from-git"
-"""This annotation lists the names of Git's annotations, and then the fields' digests. A node of 0.8.0 knows only the names."""
-
 KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPLIED)
 """A restart or a home node sets these annotations of a template. Removing one would replace every container."""
 
-_FIELDS = "fields="
 _DIGEST_CHARS = 6
 
 _NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT, ALIAS)
@@ -43,13 +39,8 @@ def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
     notes = {name: text for name, text in (metadata.pop("annotations", None) or {}).items() if name not in _NODES}
     digests = "".join(sorted(map(_digest, _stated_paths(with_mark(sent, wanted=False)))))
     metadata["labels"] = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
-    metadata["annotations"] = notes | {FROM_GIT: ",".join([*sorted(notes), _FIELDS + digests])}
+    metadata["annotations"] = notes | {FROM_GIT: ",".join([*sorted(notes), FIELD_LIST + digests])}
     return sent
-
-
-def lists_fields(live: Obj) -> bool:
-    """True if a sync has noted Git's fields on the object."""
-    return _FIELDS in (live["metadata"].get("annotations") or {}).get(FROM_GIT, "")
 
 
 def without_dropped(live: Obj, applied: Obj) -> Obj:
@@ -59,7 +50,7 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
     commands.
     """
     names = (live["metadata"].get("annotations") or {}).get(FROM_GIT, "").split(",")
-    text = names[-1].removeprefix(_FIELDS)
+    text = names[-1].removeprefix(FIELD_LIST)
     digests = {text[start : start + _DIGEST_CHARS] for start in range(0, len(text), _DIGEST_CHARS)}
 
     def is_from_git(path: Path) -> bool:

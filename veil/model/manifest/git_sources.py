@@ -1,10 +1,9 @@
-"""Checks the rules of a GitSource that its schema cannot express, and masks its credentials.
+"""Checks the rules of a GitSource that its schema cannot express, and names what a sync notes on its objects.
 
 A URL can hold a password, and so can anything below ``credentials``: no message repeats either.
 """
 
 from collections.abc import Iterator
-from copy import deepcopy
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
@@ -23,12 +22,25 @@ TIMEOUT_MAX_S = 600.0
 RECORDED = ("lastAppliedCommit", "lastAppliedRef", "lastAppliedAs", "inventory", "units")
 """These parts of the status are anchored on the chain, for the node that syncs next."""
 
+PERSONAL = ("request", "suspend")
+"""A person sets these fields with `veil gitops`. They stay as they are unless the repository says otherwise."""
+
+FROM_GIT = "veil.dev/annotations-from-git"
+"""This annotation lists the names of Git's annotations, and then the fields' digests. A node of 0.8.0 knows only the names."""
+FIELD_LIST = "fields="
+"""The digests follow this text."""
+
 _CREDENTIALS_BY_SCHEME = {
     "https": ("username", "password", "token", "ca"),
     "ssh": ("privateKey", "knownHosts"),
     "file": (),
 }
 """Which credentials a URL of each scheme can use."""
+
+
+def lists_fields(live: Obj) -> bool:
+    """True if a sync has noted Git's fields on the object."""
+    return FIELD_LIST in (live["metadata"].get("annotations") or {}).get(FROM_GIT, "")
 
 
 def check_url(value: str | float) -> None:
@@ -89,52 +101,3 @@ def _broken_credentials(credentials: dict[str, str], scheme: str) -> Iterator[tu
         yield path, "username is missing: a password needs one"
     if scheme == "ssh" and not {"privateKey", "knownHosts"} <= credentials.keys():
         yield path, "ssh needs privateKey, and knownHosts with the server's keys"
-
-
-def masked(obj: Obj) -> Obj:
-    """Returns ``obj`` as users may see it: a GitSource with masked credentials, or ``obj`` itself where there are none."""
-    credentials = _credentials_of(obj)
-    if not credentials:
-        return obj
-    return {**obj, "spec": {**obj["spec"], "credentials": dict.fromkeys(credentials, MASK)}}
-
-
-def masked_beside(before: Obj | None, after: Obj | None) -> tuple[Obj | None, Obj | None]:
-    """Returns both objects as users may see them: the mask of a credential that differs says "before" or "after"."""
-    old = _credentials_of(before or {})
-    new = _credentials_of(after or {})
-    return _marked(before, old, new, "before"), _marked(after, new, old, "after")
-
-
-def _marked(obj: Obj | None, own: Obj, other: Obj, side: str) -> Obj | None:
-    if obj is None or not own:
-        return obj
-    masks = {name: MASK if other.get(name, value) == value else f"{MASK} ({side})" for name, value in own.items()}
-    return {**obj, "spec": {**obj["spec"], "credentials": masks}}
-
-
-def unmasked(obj: Obj, live: Obj | None) -> Obj:
-    """Returns ``obj`` with the credentials of ``live`` where it has the mask.
-
-    Raises InvalidInput if ``live`` lacks a masked credential.
-    """
-    credentials = _credentials_of(obj)
-    stored = _credentials_of(live or {})
-    hidden = [name for name, value in credentials.items() if value == MASK]
-    if missing := [name for name in hidden if name not in stored]:
-        raise InvalidInput(
-            f"spec.credentials.{missing[0]}: *** stands for a value that is kept, and there is none here",
-            hint="write the value itself",
-        )
-    if not hidden:
-        return obj
-    whole: Obj = deepcopy(obj)
-    whole["spec"]["credentials"] |= {name: stored[name] for name in hidden}
-    return whole
-
-
-def _credentials_of(obj: Obj) -> dict[str, Any]:
-    if obj.get("kind") != "GitSource" or not isinstance(obj.get("spec"), dict):
-        return {}
-    credentials = obj["spec"].get("credentials")
-    return credentials if isinstance(credentials, dict) else {}

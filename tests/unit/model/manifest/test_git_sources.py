@@ -7,7 +7,7 @@ import pytest
 from tests.doubles.api import a_gitsource
 from veil.errors import InvalidInput, ManifestInvalid
 from veil.model.kube_rules.duration import parse_duration
-from veil.model.manifest.git_sources import masked, masked_beside, unmasked
+from veil.model.manifest.validation.credentials import masked, masked_beside, unmasked
 from veil.model.manifest.validation.validate import default, validate_object
 
 SECRET = "s3cr%t/tok"

@@ -8,9 +8,10 @@ from tests.unit.model.manifest.kubernetes.charts import at, manifest, ours, plai
 from veil.api.validation import admissible
 from veil.base.types import Obj
 from veil.errors import ManifestInvalid
-from veil.features.gitops.owned_fields import FROM_GIT, KEPT_NOTES
+from veil.features.gitops.owned_fields import KEPT_NOTES
 from veil.model.manifest import own_names
 from veil.model.manifest.claims import STARTS_EMPTY
+from veil.model.manifest.git_sources import FROM_GIT
 from veil.model.manifest.kubernetes.cronjobs import workload_for
 from veil.model.manifest.kubernetes.forms import form_of
 from veil.model.manifest.kubernetes.volume_claims import asked_of

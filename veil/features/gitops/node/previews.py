@@ -12,7 +12,7 @@ from veil.client.blocking import unix_config
 from veil.client.kinds import Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import FetchTimeout, Forbidden
-from veil.model.manifest.git_sources import masked_beside
+from veil.model.manifest.validation.credentials import masked_beside
 from veil.model.manifest.withheld import withheld_from
 from veil.model.store.objects import ObjectStore
 from veil.secrecy.objects.assemble import API_VERSION

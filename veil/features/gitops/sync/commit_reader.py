@@ -13,7 +13,6 @@ from veil.base.types import Obj
 from veil.errors import FieldError, ManifestInvalid
 from veil.features.gitops.build.random_values import without_random
 from veil.features.gitops.build.units import SyncUnit
-from veil.features.gitops.editors import sent_by, syncs_as_editor
 from veil.features.gitops.owner import Identity
 from veil.features.gitops.render.secrecy import remark_without, without_secrets
 from veil.features.gitops.status import digest_of, display_name, inventory_of
@@ -21,8 +20,9 @@ from veil.features.gitops.sync.cluster import Cluster
 from veil.features.gitops.sync.order.stored_hooks import with_stored_hooks
 from veil.features.gitops.sync.plan import DescribedObject
 from veil.model.manifest.fates.verdicts import Judged, rulings
-from veil.model.manifest.git_sources import masked
 from veil.model.manifest.schemas import identity_of, is_namespaced
+from veil.model.manifest.validation.credentials import masked
+from veil.model.manifest.validation.editors import sent_by, syncs_as_editor
 from veil.model.manifest.validation.pod_security import ENFORCE, PRIVILEGED
 
 NOTHING_APPLIED = "nothing of this commit was applied"

@@ -1,10 +1,7 @@
-"""Handles GitSources that Git itself describes: which fields a person sets, and how credentials are compared."""
+"""Compares the credentials of GitSources that Git itself describes."""
 
 from veil.base.types import Obj
 from veil.model.manifest.validation.explain import MASK
-
-PERSONAL = ("request", "suspend")
-"""A person sets these fields with `veil gitops`. They stay as they are unless the repository says otherwise."""
 
 
 def with_credentials(shown: Obj, given: Obj, live: Obj) -> Obj:

@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from veil.base.types import Obj
 from veil.features.gitops.hooks import STORED_PREFIX, is_hook
-from veil.features.gitops.owned_fields import FROM_GIT
 from veil.features.gitops.owner import Identity, is_owned, owner_of
 from veil.features.gitops.retention import is_left_alone, why_confirmed, why_kept
+from veil.model.manifest.git_sources import FROM_GIT
 from veil.model.manifest.withheld import spec_without, withheld_from
 
 SEVERAL = 4

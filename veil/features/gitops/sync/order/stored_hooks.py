@@ -14,13 +14,13 @@ import msgspec
 from veil.base.types import Obj
 from veil.errors import InvalidInput
 from veil.features.gitops import hooks
-from veil.features.gitops.editors import with_mark
 from veil.features.gitops.owner import Identity
 from veil.features.gitops.status import digest_of
 from veil.features.gitops.sync.plan import DescribedObject
 from veil.model.kube_rules.field_paths import set_field
 from veil.model.manifest.fates.marks import Effect, mark_with
 from veil.model.manifest.schemas import API_VERSION, identity_of
+from veil.model.manifest.validation.editors import with_mark
 
 _UNIT = "unit"
 _STEM_MAX_CHARS = 40

@@ -5,8 +5,8 @@ editor's. Only GitSources keep the label, so a source inherits it from the one t
 """
 
 from veil.base.types import Obj
-from veil.features.gitops.sync.nested import PERSONAL
 from veil.model.kube_rules.selectors import dig
+from veil.model.manifest.git_sources import PERSONAL
 from veil.model.manifest.withheld import withheld_from
 
 AS_EDITOR = "veil.dev/as-editor"
