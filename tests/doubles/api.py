@@ -15,7 +15,7 @@ from tests.doubles.runtime import FakeSession
 from veil.api.extension import ApiExtension
 from veil.api.server import ApiServer
 from veil.api.sources import ApiSources
-from veil.api.verbs import Verbs
+from veil.api.verbs.verbs import Verbs
 from veil.base.types import Clock, LogOptions, Obj, Random, SystemClock
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config

@@ -1,7 +1,7 @@
 """Says what a feature may add to the API. Its capability makes an :class:`ApiExtension` from its own ports.
 
 No hook gets a caller, a request or the API's store. The API checks the caller's rights before it calls a hook, validates what
-a hook makes of an object, and hides what the caller may not read. So no right depends on which features a node has.
+a hook adds to a spec, and hides what the caller may not read. So no right depends on which features a node has.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -42,12 +42,12 @@ class ObjectRoute:
 class WriteHooks:
     """Takes part in the writes of all kinds. A subclass defines only what it needs. ``live`` is None for a new object."""
 
-    def complete(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
-        """Returns ``new`` with the fields that the feature fills in. No schema has checked it yet."""
-        return new
+    def spec_fields(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
+        """Returns the fields to put into the spec of ``new``, which no schema has checked yet."""
+        return {}
 
     def warn_of_change(self, kind: Kind, sent: Obj, new: Obj, live: Obj | None) -> None:
-        """Remarks on a valid change of what the chain holds. ``sent`` is the object before :meth:`complete`."""
+        """Remarks on a valid change of what the chain holds. ``sent`` is the object without :meth:`spec_fields`."""
 
     def warn_of_apply(self, kind: Kind, applied: Obj, live: Obj) -> None:
         """Remarks on a server-side apply to ``live`` that has succeeded, whether or not it has changed anything."""

@@ -51,6 +51,8 @@ class Kind:
     """True if it can be audited, and has transcripts."""
     previews: bool = False
     """True if it has a preview of what it would change."""
+    has_credentials: bool = False
+    """True if its spec can hold credentials, which users see masked."""
     cordons: bool = False
     """True if users may change ``spec.unschedulable``, and nothing else."""
     drains: bool = False
@@ -214,6 +216,7 @@ GITSOURCE = Kind(
     stored="GitSource",
     anchored=True,
     previews=True,
+    has_credentials=True,
     columns=(
         Column("URL", "spec.url", description="the repository"),
         Column("Ref", "values:spec.ref", description="the branch, tag, range or commit that is followed"),

@@ -29,7 +29,7 @@ from veil.api.ports import Caller
 from veil.api.restarts import PodRestarts
 from veil.api.routes.backend import Backend
 from veil.api.sources import ApiSources
-from veil.api.verbs import Verbs
+from veil.api.verbs.verbs import Verbs
 from veil.base.types import Address, Obj, Secret
 from veil.cluster.inbound.web_port import KEPT_S, WebPort
 from veil.errors import ConfigInvalid

@@ -25,7 +25,7 @@ from tests.unit.model.manifest.kubernetes.charts import (
 from tests.unit.secrecy.objects.world import World, cluster
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
-from veil.api.verbs import Written
+from veil.api.verbs.context import Written
 from veil.base.types import Obj, SystemClock, SystemRandom
 from veil.client.requests import APPLY, MERGE
 from veil.errors import ManifestInvalid

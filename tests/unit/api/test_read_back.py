@@ -17,7 +17,7 @@ from veil.api.kinds import KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.server import ApiServer
 from veil.api.validation import as_stored
-from veil.api.verbs import STRATEGIC
+from veil.api.verbs.patching import STRATEGIC
 from veil.base.types import Digest, Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import DEPLOYMENTS, Resource

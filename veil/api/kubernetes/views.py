@@ -149,7 +149,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 
     Raises InvalidInput for one of another kind.
     """
-    if kind.stored == "GitSource":
+    if kind.has_credentials:
         return _without_copies(obj)
     obj = with_whole_figures(obj)
     wanted = (kind.resource.api_version, kind.resource.kind)
@@ -172,6 +172,18 @@ def is_shown(kind: Kind, obj: Obj) -> bool:
         return controller_revisions.holds(obj["spec"]["workload"])
     form = None if kind.view else form_of(kind.resource.api_version, kind.resource.kind)
     return form is None or form.holds(obj)
+
+
+def check_shown(kind: Kind, obj: Obj) -> None:
+    """Raises InvalidInput if an object that is written as ``kind`` would be stored as another."""
+    if is_shown(kind, obj):
+        return
+    if kind.stored == "Ingress":
+        raise InvalidInput("spec.route: not allowed for an Ingress of Kubernetes", hint="write an HTTPRoute")
+    raise InvalidInput(
+        f"spec.template.spec.restartPolicy: not allowed for a {kind.resource.kind}",
+        hint="pods of a Job have OnFailure or Never, all others Always",
+    )
 
 
 def also_about(event: Obj, store: ObjectStore) -> list[Obj]:

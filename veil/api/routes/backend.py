@@ -11,7 +11,7 @@ from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.ports import Caller
 from veil.api.restarts import PodRestarts
 from veil.api.sources import ApiSources
-from veil.api.verbs import Verbs
+from veil.api.verbs.verbs import Verbs
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -19,7 +19,7 @@ from veil.api.routes.replies import not_allowed, reply
 from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.targets import RequestTarget, Validation
 from veil.api.validation import admissible
-from veil.api.verbs import patched
+from veil.api.verbs.patching import patched
 from veil.base.types import Obj
 from veil.client.answers import warning_header
 from veil.errors import FieldError, Forbidden, ManifestInvalid

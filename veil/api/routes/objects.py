@@ -23,7 +23,8 @@ from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.routes.subresources import Subresources
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget, is_true, parse_target
-from veil.api.verbs import Written
+from veil.api.verbs import deleting, listing, reading
+from veil.api.verbs.context import Written
 from veil.base.types import Obj, metadata_of
 from veil.client.answers import warning_header
 from veil.client.kinds import PODS
@@ -44,6 +45,7 @@ class ObjectRoutes:
         self._backend = backend
         self._caller = backend.caller
         self._sources = backend.sources
+        self._store = backend.sources.store
         self._verbs = backend.verbs
         self._subresources = Subresources(backend)
         self._columns: tuple[Column, ...] = ()
@@ -93,18 +95,18 @@ class ObjectRoutes:
         if target.kind != POD or request.method == "GET" or target.subresource:
             return target
         is_new = request.method == "POST" or (request.method == "PATCH" and media_type(request) == APPLY)
-        if is_new and self._verbs.instance_of(target) is None:
+        if is_new and reading.instance_of(self._store, target) is None:
             return replace(target, kind=BARE_POD)
-        return self._verbs.bare_pod(target) or target
+        return reading.bare_pod(self._store, target) or target
 
     async def _get(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         query = request.query
-        objects = self._verbs.objects_for(self._caller)
+        objects = reading.objects_for(self._store, self._caller)
         self._columns = objects.columns(target.kind, target.namespace or None)
         if is_true(query.get("watch", "")):
             show = self._watch_renderer(request, target.kind)
-            match = self._verbs.matcher(self._caller, target, query)
-            concerned = self._verbs.concerned(target, query)
+            match = listing.matcher(self._store, self._caller, target, query)
+            concerned = listing.concerned(target, query)
             identity = partial(identity_of, target.kind)
             held = self._held_pods(request, target)
             watch = watches.Watch(objects, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
@@ -112,7 +114,7 @@ class ObjectRoutes:
         if target.name:
             obj = self._verbs.read(self._caller, target)
             return reply(self._rendered(request, target.kind, obj))
-        version = str(self._sources.store.resource_version)
+        version = str(self._store.resource_version)
         items = self._verbs.select(self._caller, target, query)
         knows_all = not self._caller.controllers and not isinstance(self._caller, ReadOnlyAccount) and self._caller.may(EVICTING)
         if target.kind.resource == PODS and not target.namespace and knows_all:
@@ -130,9 +132,10 @@ class ObjectRoutes:
     def _held_pods(self, request: web.Request, target: RequestTarget) -> HeldPods | None:
         if target.kind != POD:
             return None
-        store = self._sources.store
-        match = self._verbs.single_pod_matcher(self._caller, target, request.query)
-        return HeldPods(store, match, lambda obj: self._rendered(request, POD, served(self._caller, BARE_POD, obj, store)))
+        match = listing.single_pod_matcher(self._store, self._caller, target, request.query)
+        return HeldPods(
+            self._store, match, lambda obj: self._rendered(request, POD, served(self._caller, BARE_POD, obj, self._store))
+        )
 
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
         options = options_of(request)
@@ -150,14 +153,14 @@ class ObjectRoutes:
             last = await self._delete_one(target, options, delete_options)
             if target.kind.restarts:
                 return reply(last)
-            if is_once(last) and (instance := self._verbs.instance_of(target)) and target.kind == BARE_POD:
+            if is_once(last) and (instance := reading.instance_of(self._store, target)) and target.kind == BARE_POD:
                 target = replace(target, kind=POD)
                 last = instance
             is_expected = target.kind in (POD, BARE_POD) or (
                 target.kind.anchored and is_waiting(last)
             )  # typed clients read a Pod
             if is_expected and self._caller.may(action_on(target, "get")):
-                return reply(served(self._caller, target.kind, last, self._sources.store))
+                return reply(served(self._caller, target.kind, last, self._store))
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):
             metadata = metadata_of(obj)
@@ -169,14 +172,14 @@ class ObjectRoutes:
     async def _delete_one(self, target: RequestTarget, options: Options, delete_options: Obj) -> Obj:
         """Deletes one object, and returns it as it was. A pod that has an owner restarts instead."""
         if target.kind == POD:
-            target = self._verbs.bare_pod(replace(target, name=workload_name(target.name))) or target
+            target = reading.bare_pod(self._store, replace(target, name=workload_name(target.name))) or target
         preconditions = delete_options.get("preconditions") or {}
         if isinstance(grace_s := delete_options.get("gracePeriodSeconds"), int) and grace_s >= 0:
             options = replace(options, grace_s=grace_s)
         if not target.kind.restarts:
             return await self._verbs.delete(self._caller, target, options, preconditions)
-        live = self._verbs.deletable(self._caller, target, preconditions)
-        last = served(self._caller, target.kind, live, self._sources.store)
+        live = deleting.deletable(self._store, self._caller, target, preconditions)
+        last = served(self._caller, target.kind, live, self._store)
         if not options.dry_run:
             await self._backend.restarts.replace(live, grace_s=options.grace_s, user=self._caller.person)
         return last
@@ -193,7 +196,7 @@ class ObjectRoutes:
         return self._table(request, kind, [obj], {"resourceVersion": obj["metadata"].get("resourceVersion", "")})
 
     def _watch_renderer(self, request: web.Request, kind: Kind) -> watches.Show:
-        return lambda obj: self._rendered(request, kind, self._verbs.listed(self._caller, kind, obj, request.query))
+        return lambda obj: self._rendered(request, kind, listing.listed(self._store, self._caller, kind, obj, request.query))
 
     def _table(self, request: web.Request, kind: Kind, items: list[Obj], metadata: Obj) -> Obj:
         include = request.query.get("includeObject") or "Metadata"

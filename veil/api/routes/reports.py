@@ -12,6 +12,7 @@ from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in
 from veil.api.targets import RequestTarget
+from veil.api.verbs import reading
 from veil.model.rollout.pod_identity import metrics_name
 
 
@@ -59,7 +60,7 @@ class ReportRoutes:
         assert self._sources.use is not None
         name = request.match_info.get("name", "")
         target = RequestTarget(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
-        if name and (instance := self._verbs.instance_of(target)) is not None and metrics_name(instance) == name:
+        if name and (instance := reading.instance_of(self._sources.store, target)) is not None and metrics_name(instance) == name:
             target = replace(target, name=instance["metadata"]["name"])
         instances = self._verbs.select(self._backend.of(request).caller, target, request.query)
         return reply(await use.pod_metrics(self._sources.use, instances, name=name, now_s=self._sources.clock.now_s()))

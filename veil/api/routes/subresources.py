@@ -19,7 +19,8 @@ from veil.api.status import Rejected
 from veil.api.streams import execs, forwards, logs, uplinks
 from veil.api.streams.attach import attach, attach_with_input, has_input
 from veil.api.targets import AUDITS, EVICTION, SESSION_SUBRESOURCES, RequestTarget, is_true
-from veil.api.verbs import patched
+from veil.api.verbs import reading
+from veil.api.verbs.patching import patched
 from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
@@ -75,7 +76,7 @@ class Subresources:
         rights.check_asks(self._caller, target.subresource)
         if target.kind == POD and _is_unplaced(self._verbs.read(self._caller, target)):
             raise Rejected(400, "BadRequest", f'pod "{target.name}" is waiting to start: `veil why` says what it waits for')
-        instance = self._verbs.guest_of(self._caller, target) or self._instance(target)
+        instance = reading.guest_of(self._sources.store, self._caller, target) or self._instance(target)
         for_site = self._caller.sees_guests and self._caller.may(AS_SITE)
         if for_site and PERMIT in request:
             request[PERMIT].conditions.append(partial(self._caller.may, AS_SITE))
@@ -85,7 +86,7 @@ class Subresources:
     def _instance(self, target: RequestTarget) -> Obj:
         """Returns the target's Instance, by any of its names. Raises NotFound."""
         self._verbs.read(self._caller, target)
-        instance = self._verbs.instance_of(target)
+        instance = reading.instance_of(self._sources.store, target)
         if instance is None:
             raise NotFound(f"{target.name} is on no node yet", hint="`veil why` says what it waits for")
         return instance
@@ -99,8 +100,9 @@ class Subresources:
     def _instance_to_enter(self, target: RequestTarget) -> Obj:
         """Returns the Instance into which the caller reaches. Raises Forbidden, NotFound."""
         rights.check_asks(self._caller, target.subresource)
-        if guest := self._verbs.guest_of(self._caller, target):
-            self._verbs.objects_for(self._caller).refuse_guest("Instance", target.namespace, guest["metadata"]["name"])
+        if guest := reading.guest_of(self._sources.store, self._caller, target):
+            objects = reading.objects_for(self._sources.store, self._caller)
+            objects.refuse_guest("Instance", target.namespace, guest["metadata"]["name"])
         return self._instance(target)
 
     async def _open_session(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:

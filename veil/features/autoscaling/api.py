@@ -23,8 +23,8 @@ class _ScaledWrites(WriteHooks):
     def __init__(self, store: ObjectStore) -> None:
         self._store = store
 
-    def complete(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
-        return with_count(new, live, self._store) if kind.scales else new
+    def spec_fields(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
+        return kept_count(new, live, self._store) if kind.scales else {}
 
     def warn_of_change(self, kind: Kind, sent: Obj, new: Obj, live: Obj | None) -> None:
         if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
@@ -37,18 +37,18 @@ class _ScaledWrites(WriteHooks):
             warn_of_count(applied, live, self._store)
 
 
-def with_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
-    """Returns the Workload ``new`` with the replicas of ``live``, if it sets none and an autoscaler may have set them.
+def kept_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
+    """Returns the field ``replicas`` of ``live``, if the Workload ``new`` sets none and an autoscaler may have set them.
 
     Only a home node can read what an autoscaler scales, so on other nodes any autoscaler of the namespace counts.
     """
     spec = new.get("spec")
     if live is None or not isinstance(spec, dict) or spec.get("replicas") is not None:
-        return new
+        return {}
     autoscalers = store.list(KIND, live["metadata"]["namespace"])
     if scaling(autoscalers, live) or any("spec" in withheld_from(autoscaler) for autoscaler in autoscalers):
-        return {**new, "spec": {**spec, "replicas": live["spec"]["replicas"]}}
-    return new
+        return {"replicas": live["spec"]["replicas"]}
+    return {}
 
 
 def warn_of_count(written: Obj, workload: Obj, store: ObjectStore) -> None:

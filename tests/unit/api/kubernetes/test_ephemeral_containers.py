@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking
-from veil.api.verbs import STRATEGIC
+from veil.api.verbs.patching import STRATEGIC
 from veil.base.types import Obj
 from veil.client.kinds import NAMESPACES, PODS, WORKLOADS
 from veil.client.kubeconfig import KubeConfig

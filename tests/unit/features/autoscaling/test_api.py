@@ -3,7 +3,7 @@
 from tests.doubles.api import a_workload
 from tests.unit.node.world import World
 from veil.cluster.channel.remarks import remarks_heard
-from veil.features.autoscaling.api import warn_of_homes, with_count
+from veil.features.autoscaling.api import kept_count, warn_of_homes
 from veil.model.manifest.autoscalers import KIND
 from veil.model.manifest.withheld import WITHHELD
 
@@ -13,9 +13,9 @@ def test_a_node_that_cannot_read_an_autoscaler_keeps_the_number() -> None:
     del new["spec"]["replicas"]
     autoscaler = {**live, "kind": KIND, "spec": {"scaleTargetRef": {"kind": "Workload", "name": "another"}}}
     store.put(autoscaler)
-    assert "replicas" not in with_count(new, live, store)["spec"]
+    assert kept_count(new, live, store) == {}
     store.put({**autoscaler, "metadata": {**live["metadata"], "annotations": {WITHHELD: "spec"}}, "spec": {}})
-    assert with_count(new, live, store)["spec"]["replicas"] == 7
+    assert kept_count(new, live, store) == {"replicas": 7}
 
 
 def test_a_namespace_with_only_older_home_nodes_is_warned_of() -> None:

@@ -13,6 +13,7 @@ from veil.api.guests import WithGuests
 from veil.api.kinds import BARE_POD, POD
 from veil.api.kubernetes.held_pods import HeldPods
 from veil.api.targets import Options
+from veil.api.verbs import listing
 from veil.api.watches import Watch
 from veil.base.types import Obj
 from veil.errors import ManifestInvalid
@@ -33,16 +34,20 @@ async def delete(world: PoolWorld, grace_s: int) -> None:
 
 
 async def deleted_event(world: PoolWorld, **query: str) -> Obj:
-    verbs, pods = world.verbs, target(POD)
-    held = HeldPods(world.store, verbs.single_pod_matcher(USER, pods, {}), partial(verbs.listed, USER, BARE_POD, query={}))
-    show = partial(verbs.listed, USER, POD, query={})
+    pods = target(POD)
+    held = HeldPods(
+        world.store,
+        listing.single_pod_matcher(world.store, USER, pods, {}),
+        partial(listing.listed, world.store, USER, BARE_POD, query={}),
+    )
+    show = partial(listing.listed, world.store, USER, POD, query={})
     watch = Watch(
         WithGuests(world.store, sees_guests=True),
         POD,
-        verbs.matcher(USER, pods, {}),
+        listing.matcher(world.store, USER, pods, {}),
         show,
         query,
-        concerned=verbs.concerned(pods, {}),
+        concerned=listing.concerned(pods, {}),
         held=held,
     )
     async for lines in watch.lines(asyncio.Event(), asyncio.Event()):

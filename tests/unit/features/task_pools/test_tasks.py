@@ -10,9 +10,9 @@ from tests.doubles.api import FakeExecs
 from tests.doubles.calls import calls
 from tests.doubles.clocks import LoopClock
 from tests.unit.features.task_pools.pool_world import HOME, USER, PoolWorld, eventually, pod_spec, target
-from veil.api import verbs
 from veil.api.kinds import BARE_POD, CONFIGMAP, JOB, POD, TASKPOOL
 from veil.api.restarts import PodRestarts
+from veil.api.verbs import listing
 from veil.base.types import Obj, PeerId
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, ManifestInvalid
 from veil.features.task_pools import writer
@@ -93,7 +93,7 @@ async def test_a_list_by_labels_makes_pods_only_of_the_tasks_that_have_them(
     await world.job("a", parallelism=3)
     await world.job("b", template={"metadata": {"labels": {"step": "b"}}, "spec": pod_spec()})
     await world.create(BARE_POD, "c", pod_spec(), labels={"step": "c"})
-    made = calls(monkeypatch, verbs, "served")
+    made = calls(monkeypatch, listing, "served")
     for labels in ("job-name=b", "step=b", "step=c"):
         (found,) = world.verbs.select(USER, target(POD), {"labelSelector": labels})
         assert found["metadata"]["name"].startswith(labels[-1])

@@ -14,7 +14,7 @@ from tests.doubles.holders import ShownHolders
 from tests.unit.secrecy.objects.world import Node, World, cluster
 from veil.api.ports import Caller
 from veil.api.targets import Options, RequestTarget, parse_target
-from veil.api.verbs import Verbs
+from veil.api.verbs.verbs import Verbs
 from veil.base.identity import peer_id_text
 from veil.base.types import Generation, Obj, SystemRandom, public_name
 from veil.client.requests import APPLY, MERGE
