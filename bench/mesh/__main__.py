@@ -24,6 +24,7 @@ from bench.mesh.detection import measure
 from bench.mesh.form import form
 from bench.mesh.serf import Agent, SerfCluster, serf_cluster
 from bench.mesh.wires import Wires, wires
+from tests.doubles.mesh.serving import unchecked
 from veil.base.types import PeerId
 from veil.cluster.mesh.client import LibP2PMesh
 from veil.cluster.mesh.ports import Handler, PeerState
@@ -153,10 +154,10 @@ async def _telemetry(veil: Cluster) -> tuple[float, int]:
         return send
 
     for member in members:
-        member.serve("bench-telemetry/1", take)
+        member.serve("bench-telemetry/1", unchecked(take))
     for candidate in senders:
-        candidate.serve("bench-open/1", commit)
-        candidate.serve("bench-inputs/1", sends(candidate))
+        candidate.serve("bench-open/1", unchecked(commit))
+        candidate.serve("bench-inputs/1", unchecked(sends(candidate)))
     took_s = []
     for _ in range(BLOB_RUNS):
         arrived_s.clear()

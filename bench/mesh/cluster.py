@@ -18,6 +18,7 @@ from veil.cluster.mesh.client import LibP2PMesh
 from veil.cluster.mesh.listening import Addressing
 from veil.cluster.mesh.messages import SWIM_PROTOCOL
 from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.serving import RequestTable
 
 CLUSTER = ClusterId(b"bench mesh".ljust(32, b"\0"))
 
@@ -48,6 +49,7 @@ class Cluster:
         node = LibP2PMesh(
             Identity.generate(),
             CLUSTER,
+            requests=RequestTable(protocols=("bench-inputs/1", "bench-open/1", "bench-telemetry/1")),
             blobs=home / "blobs",
             addressing=Addressing(listen=(f"/ip4/{wire.address if wire else '127.0.0.1'}/tcp/0",)),
             preset=self._preset,

@@ -23,8 +23,10 @@ from veil.cluster.mesh.ports import (
     Reach,
     with_small_marked,
 )
+from veil.cluster.mesh.serving import CheckedHandler, RequestTable
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
 from veil.model.wire.codec import sha256
+from veil.secrecy.access.table import MESH_REQUESTS
 
 Sleep = Callable[[float], Awaitable[None]]
 F = TypeVar("F", bound=Fault)
@@ -40,7 +42,8 @@ BLOB_PUSH = "blob/push"
 class FakeNetwork:
     """All the peers of one test, and the wires between them."""
 
-    def __init__(self, sleep: Sleep = asyncio.sleep) -> None:
+    def __init__(self, sleep: Sleep = asyncio.sleep, requests: RequestTable = MESH_REQUESTS) -> None:
+        self.requests = requests
         self.sleep = sleep
         self.passed: list[Passage] = []
         """Every message given to its receiver, in order."""
@@ -191,7 +194,8 @@ class FakeMesh:
     def allows(self, peer: PeerId) -> bool:
         return peer in self._allowed
 
-    def serve(self, protocol: str, handler: Handler) -> None:
+    def serve(self, protocol: str, handler: CheckedHandler) -> None:
+        self._network.requests.require(protocol, handler)
         self._handlers[protocol] = handler
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:

@@ -9,6 +9,7 @@ from bench.footprint import CARRIER, all_processes_of, footprints, processes_of
 from veil.base.identity import Identity
 from veil.base.types import ClusterId
 from veil.cluster.mesh.client import LibP2PMesh
+from veil.secrecy.access.table import MESH_REQUESTS
 
 MESHD_MAX_MB = 70
 """One holds 60; with all of libp2p it would be 79."""
@@ -48,7 +49,7 @@ def test_a_node_s_own_carrier_is_part_of_it(tmp_path: Path) -> None:
 
 
 async def test_a_meshd_holds_only_what_it_uses(tmp_path: Path) -> None:
-    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path)
+    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=tmp_path)
     await mesh.start()
     try:
         assert mesh.pid is not None

@@ -12,12 +12,14 @@ import pytest_asyncio
 
 from tests import waiting
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
+from tests.doubles.mesh.serving import requests_with
 from veil.base.identity import Identity
 from veil.base.types import ClusterId, Digest, PeerId
 from veil.cluster.mesh.client import LibP2PMesh
 from veil.cluster.mesh.ports import PeerState
 
 CLUSTER = ClusterId(b"c" * 32)
+REQUESTS = requests_with("broken/1", "echo/1", "never/1", "self/1", "slow/1")
 
 
 until = partial(waiting.until, every_s=0.02)
@@ -59,6 +61,7 @@ async def real_meshes(directory: Path, count: int = 3, capture: bool = False) ->
         mesh = LibP2PMesh(
             Identity.generate(),
             CLUSTER,
+            requests=REQUESTS,
             blobs=home / "blobs",
             preset="local",
             capture=home / "capture" if capture else None,
@@ -76,7 +79,7 @@ async def real_meshes(directory: Path, count: int = 3, capture: bool = False) ->
 
 @contextlib.asynccontextmanager
 async def fake_trio() -> AsyncIterator[Trio]:
-    network = FakeNetwork()
+    network = FakeNetwork(requests=REQUESTS)
     meshes = [network.mesh(Identity.generate().peer_id) for _ in range(3)]
     for mesh in meshes:
         await mesh.start()

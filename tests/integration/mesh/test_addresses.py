@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.mesh.serving import requests_with, unchecked
 from veil.base.identity import Identity
 from veil.base.types import ClusterId
 from veil.cluster.mesh.client import LibP2PMesh
@@ -25,6 +26,7 @@ async def listening(
     mesh = LibP2PMesh(
         Identity.generate(),
         cluster,
+        requests=requests_with("echo/1"),
         blobs=directory,
         addressing=Addressing(listen=(listen,), announce=announce, local=local, ports=ports),
     )
@@ -97,7 +99,7 @@ async def test_all_interfaces_of_ipv6_take_ipv4_too(tmp_path, host):
         listening(tmp_path / "b", "/ip4/127.0.0.1/tcp/0", local=True) as other,
     ):
         port = mesh.listen_addresses[0].rpartition("/")[2]
-        mesh.serve("echo/1", echo)
+        mesh.serve("echo/1", unchecked(echo))
         mesh.allow({other.peer_id: []})
         other.allow({mesh.peer_id: [f"/{host}/tcp/{port}"]})
         assert await other.request(mesh.peer_id, "echo/1", b"x", deadline_s=20) == b"x"

@@ -15,6 +15,7 @@ from libp2p.security.insecure.transport import PLAINTEXT_PROTOCOL_ID, InsecureTr
 from multiaddr.multiaddr import Multiaddr
 
 from bench.mesh.captures import read_capture
+from tests.doubles.mesh.serving import unchecked
 from tests.integration.mesh import sites
 from tests.waiting import ENOUGH_S
 from veil.base.identity import Identity, peer_id_text
@@ -24,6 +25,7 @@ from veil.cluster.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, SWIM_PRO
 from veil.cluster.mesh.ports import PeerState
 from veil.cluster.mesh.sealing import open_request
 from veil.errors import DeadlineExceeded, MeshUnavailable, Untrusted
+from veil.secrecy.access.table import MESH_REQUESTS
 
 pytestmark = pytest.mark.mesh
 
@@ -109,7 +111,7 @@ async def test_the_unregistered_are_refused_and_the_sealed_stays_sealed(tmp_path
         async def answer(sender, payload):
             return payload[::-1]
 
-        b.serve("round/1", answer)
+        b.serve("round/1", unchecked(answer))
         assert await a.request(b.peer_id, "round/1", secret) == secret[::-1]
         digest = await a.put(b"public content")
         await a.push(digest, c.peer_id)
@@ -136,7 +138,9 @@ async def test_the_unregistered_are_refused_and_the_sealed_stays_sealed(tmp_path
         assert any(record.protocol == REQUEST_PROTOCOL and record.receiver == a.peer_id for record in replies)
         assert all(secret[::-1] not in record.content for record in replies)
 
-        stranger = LibP2PMesh(Identity.generate(), loopback.cluster, blobs=tmp_path / "stranger", preset="local")
+        stranger = LibP2PMesh(
+            Identity.generate(), loopback.cluster, requests=MESH_REQUESTS, blobs=tmp_path / "stranger", preset="local"
+        )
         await stranger.start()
         try:
             stranger.allow(loopback.addresses([*meshes, stranger]))

@@ -5,11 +5,13 @@ import os
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from tests.waiting import ENOUGH_S, until
 from veil.base.identity import Identity
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
-from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
+from veil.errors import DeadlineExceeded, DigestMismatch, Forbidden, LimitExceeded, MeshUnavailable, NotFound
 from veil.model.wire.codec import sha256
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
@@ -21,14 +23,14 @@ async def echo(sender: PeerId, payload: bytes) -> bytes:
 
 async def test_requests_go_both_ways_and_name_their_sender(trio_of):
     a, b, _ = trio_of.all
-    a.serve("echo/1", echo)
-    b.serve("echo/1", echo)
+    a.serve("echo/1", unchecked(echo))
+    b.serve("echo/1", unchecked(echo))
     assert await a.request(b.peer_id, "echo/1", b"hello") == a.peer_id[:4] + b"hello"
     assert await b.request(a.peer_id, "echo/1", b"") == b.peer_id[:4]
 
 
 async def test_a_peer_can_ask_itself(trio_of):
-    trio_of.a.serve("self/1", echo)
+    trio_of.a.serve("self/1", unchecked(echo))
     assert await trio_of.a.request(trio_of.a.peer_id, "self/1", b"x") == trio_of.a.peer_id[:4] + b"x"
 
 
@@ -39,14 +41,14 @@ async def test_many_requests_at_a_time_each_get_their_own_reply(trio_of):
         await asyncio.sleep(payload[0] / 1000)
         return payload
 
-    b.serve("slow/1", slow_echo)
+    b.serve("slow/1", unchecked(slow_echo))
     payloads = [bytes([number]) * (number + 1) for number in range(40)]
     assert await asyncio.gather(*(a.request(b.peer_id, "slow/1", one) for one in payloads)) == payloads
 
 
 async def test_the_largest_payload_passes_and_one_byte_more_does_not(trio_of):
     a, b, _ = trio_of.all
-    b.serve("echo/1", echo)
+    b.serve("echo/1", unchecked(echo))
     content = os.urandom(REQUEST_MAX_BYTES - 4)
     assert await a.request(b.peer_id, "echo/1", content, deadline_s=20) == a.peer_id[:4] + content
     with pytest.raises(LimitExceeded):
@@ -59,7 +61,7 @@ async def test_an_exception_of_a_handler_is_mesh_unavailable_at_the_caller(trio_
     async def broken(sender: PeerId, payload: bytes) -> bytes:
         raise RuntimeError("a secret of b")
 
-    b.serve("broken/1", broken)
+    b.serve("broken/1", unchecked(broken))
     with pytest.raises(MeshUnavailable) as caught:
         await a.request(b.peer_id, "broken/1", b"")
     assert "secret" not in caught.value.message
@@ -72,6 +74,31 @@ async def test_a_protocol_nobody_serves_is_mesh_unavailable(trio_of):
         await trio_of.a.request(trio_of.b.peer_id, "nobody/1", b"")
 
 
+async def test_a_peer_gets_no_answer_that_the_table_lacks_or_the_check_refuses(trio_of):
+    a, b, c = trio_of.all
+    served = []
+
+    async def check(sender: PeerId, payload: bytes) -> bytes | RefusalReply:
+        if sender == c.peer_id:
+            raise Forbidden("not for c")
+        return payload or RefusalReply(b"refused")
+
+    async def handler(admitted: bytes) -> bytes:
+        served.append(admitted)
+        return b"a secret"
+
+    with pytest.raises(ValueError, match="the access table lacks"):
+        b.serve("unlisted/1", CheckedHandler(check, handler))
+    b.serve("object-keys/1", CheckedHandler(check, handler))
+    with pytest.raises(MeshUnavailable, match="does not serve"):
+        await a.request(b.peer_id, "unlisted/1", b"unlisted")
+    with pytest.raises(MeshUnavailable, match="failed to answer"):
+        await c.request(b.peer_id, "object-keys/1", b"of c")
+    assert await a.request(b.peer_id, "object-keys/1", b"") == b"refused"
+    assert await a.request(b.peer_id, "object-keys/1", b"of a") == b"a secret"
+    assert served == [b"of a"]
+
+
 async def test_a_late_reply_is_deadline_exceeded_and_the_next_request_works(trio_of):
     a, b, _ = trio_of.all
 
@@ -79,8 +106,8 @@ async def test_a_late_reply_is_deadline_exceeded_and_the_next_request_works(trio
         await asyncio.sleep(60)
         return b""
 
-    b.serve("never/1", never)
-    b.serve("echo/1", echo)
+    b.serve("never/1", unchecked(never))
+    b.serve("echo/1", unchecked(echo))
     with pytest.raises(DeadlineExceeded):
         await a.request(b.peer_id, "never/1", b"", deadline_s=0.2)
     assert await a.request(b.peer_id, "echo/1", b"again") == a.peer_id[:4] + b"again"
@@ -96,8 +123,8 @@ async def test_calls_that_are_cancelled_hold_up_no_others(trio_of):
         await asyncio.sleep(60)
         return b""
 
-    b.serve("never/1", never)
-    b.serve("echo/1", echo)
+    b.serve("never/1", unchecked(never))
+    b.serve("echo/1", unchecked(echo))
     calls = [asyncio.create_task(a.request(b.peer_id, "never/1", b"", deadline_s=60)) for _ in range(16)]
     await until(lambda: len(begun) >= len(calls), 10, every_s=0.02)
     for call in calls:
@@ -199,7 +226,7 @@ async def test_a_blob_spoilt_here_is_fetched_again(trio_of):
 async def test_one_struck_off_is_cut_off_and_comes_back_when_allowed(trio_of):
     a, b, c = trio_of.all
     for mesh in trio_of.all:
-        mesh.serve("echo/1", echo)
+        mesh.serve("echo/1", unchecked(echo))
     allowed = {mesh.peer_id: getattr(mesh, "listen_addresses", ()) for mesh in trio_of.all}
     a.allow({peer: addresses for peer, addresses in allowed.items() if peer != c.peer_id})
     assert c.peer_id not in {member.peer for member in a.members()}

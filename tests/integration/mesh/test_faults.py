@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from tests.waiting import ENOUGH_S
 from veil.base.identity import Identity
 from veil.base.types import ClusterId
@@ -16,6 +17,7 @@ from veil.cluster.mesh.client import LibP2PMesh
 from veil.cluster.mesh.listening import Addressing
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
+from veil.secrecy.access.table import MESH_REQUESTS
 
 pytestmark = pytest.mark.mesh
 
@@ -35,7 +37,7 @@ async def echo(sender: bytes, payload: bytes) -> bytes:
 async def test_a_killed_meshd_comes_back_a_killed_node_is_found_dead_and_leaving_is_neither(tmp_path, loopback):
     async with loopback.meshes(tmp_path) as meshes:
         a, b, c = meshes
-        c.serve("echo/1", echo)
+        c.serve("echo/1", unchecked(echo))
         seen = a.changes()
         first_pid, first_address = c.pid, c.listen_addresses
         assert os.getsid(first_pid) != os.getsid(0), "a terminal's Ctrl-C would reach it"
@@ -76,7 +78,7 @@ async def test_a_killed_meshd_comes_back_a_killed_node_is_found_dead_and_leaving
 
 async def test_what_a_node_asks_while_its_own_meshd_starts_is_answered(tmp_path, loopback):
     async with loopback.meshes(tmp_path, 2) as (a, b):
-        b.serve("echo/1", echo)
+        b.serve("echo/1", unchecked(echo))
         first_pid = a.pid
         os.kill(first_pid, signal.SIGKILL)
         await loopback.until(lambda: a.pid not in (None, first_pid) and a._child._writer is not None)
@@ -91,9 +93,11 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
         from veil.base.identity import Identity
         from veil.cluster.mesh.client import LibP2PMesh
         from veil.base.types import ClusterId
+        from veil.secrecy.access.table import MESH_REQUESTS
 
         async def main():
-            mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=Path({str(tmp_path)!r}) / "blobs")
+            blobs = Path({str(tmp_path)!r}) / "blobs"
+            mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=blobs)
             await mesh.start()
             print(mesh.pid, flush=True)
             await asyncio.sleep(60)
@@ -113,7 +117,13 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
 
 
 async def test_a_mesh_that_cannot_start_says_why(tmp_path):
-    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path, addressing=Addressing(listen=["not an address"]))
+    mesh = LibP2PMesh(
+        Identity.generate(),
+        ClusterId(bytes(32)),
+        requests=MESH_REQUESTS,
+        blobs=tmp_path,
+        addressing=Addressing(listen=["not an address"]),
+    )
     with pytest.raises(MeshUnavailable, match="not an address"):
         await mesh.start()
     assert mesh.pid is None

@@ -11,6 +11,7 @@ import pytest
 
 from bench.mesh.nat_wires import Place, lacks, nat_wires
 from bench.mesh.wires import Wire
+from tests.doubles.mesh.serving import requests_with, unchecked
 from tests.waiting import until
 from veil.base.identity import Identity
 from veil.base.types import ClusterId
@@ -44,6 +45,7 @@ async def members(directory: Path) -> AsyncIterator[tuple[dict[str, LibP2PMesh],
                 meshes[place] = LibP2PMesh(
                     Identity.generate(),
                     ClusterId(b"c" * 32),
+                    requests=requests_with("echo/1"),
                     blobs=directory / place,
                     addressing=Addressing(
                         listen=(f"/ip6/{wire.address}/tcp/4001" if place == "ipv6" else "/ip4/0.0.0.0/tcp/4001",),
@@ -59,7 +61,7 @@ async def members(directory: Path) -> AsyncIterator[tuple[dict[str, LibP2PMesh],
                 started.append(starting)
             await asyncio.gather(*started)
             for mesh in meshes.values():
-                mesh.serve("echo/1", echo)
+                mesh.serve("echo/1", unchecked(echo))
                 mesh.allow({other.peer_id: other.published for other in meshes.values()})
             yield meshes, partial(network.move, wires["home"])
         finally:

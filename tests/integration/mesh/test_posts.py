@@ -14,10 +14,12 @@ import pytest
 import pytest_asyncio
 
 from tests.doubles.clocks import HandClock
+from tests.doubles.mesh.serving import requests_with, unchecked
 from tests.waiting import until
 from veil.base.identity import Identity
 from veil.base.types import ClusterId, PeerId, SystemClock
 from veil.cluster.mesh.client import LibP2PMesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import LimitExceeded, MeshUnavailable, NodeUnavailable, Unavailable
 from veil.model.wire.codec import canonical, decode, encode
 from veil.model.wire.peers.posts import PIECE_BYTES, PostPiece, PostQuestion
@@ -52,16 +54,22 @@ class Dealer:
 
         async def serve(peer: PeerId, payload: bytes) -> bytes:
             answer = on_question(decode(payload, PostQuestion))
-            return await self.node._serve(peer, payload) if answer is None else answer
+            return await CheckedHandler(self.node._check, self.node._serve)(peer, payload) if answer is None else answer
 
-        self.mesh.serve(POST, serve)
+        self.mesh.serve(POST, unchecked(serve))
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def meshes(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[list[LibP2PMesh]]:
     """The first two have no address of each other, so the third relays between them."""
     a, b, relay = found = [
-        LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path_factory.mktemp("blobs"), preset="wan")
+        LibP2PMesh(
+            Identity.generate(),
+            ClusterId(bytes(32)),
+            requests=requests_with("echo/1"),
+            blobs=tmp_path_factory.mktemp("blobs"),
+            preset="wan",
+        )
         for _ in range(3)
     ]
     try:
@@ -77,7 +85,7 @@ async def meshes(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[list
 
 
 async def until_it_answers(one: LibP2PMesh, other: LibP2PMesh) -> None:
-    other.serve("echo/1", lambda _, payload: asyncio.sleep(0, payload))
+    other.serve("echo/1", unchecked(lambda _, payload: asyncio.sleep(0, payload)))
     ask = partial(one.request, other.peer_id, "echo/1", b"there", deadline_s=PATIENCE_S)
     await until(ask, math.inf, every_s=0.1, despite=(Unavailable,))  # the caller has the deadline
 
@@ -197,7 +205,7 @@ async def test_a_reader_gets_no_more_than_its_rate(dealers: list[Dealer], monkey
     node, question = MeshPosts(a.mesh, a.directory, HandClock()), PostQuestion(name="part", offset=0, size_bytes=PIECE_BYTES)
     await a.post.put("part", LARGE, readers=None)
     await a.post.put("small", b"x", readers=None)
-    greedy = asyncio.create_task(node._serve(c.peer, encode(question)))
+    greedy = asyncio.create_task(CheckedHandler(node._check, node._serve)(c.peer, encode(question)))
     assert await b.post.get(a.peer, "small", max_bytes=1) == b"x"
     assert not greedy.done()
     greedy.cancel()

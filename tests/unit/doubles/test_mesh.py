@@ -6,6 +6,7 @@ import pytest
 
 from tests.doubles.mesh.faults import Delay, Drop, Hold
 from tests.doubles.mesh.network import BLOB_PUSH, FakeNetwork
+from tests.doubles.mesh.serving import requests_with, unchecked
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import DeadlineExceeded, MeshUnavailable
 
@@ -27,7 +28,7 @@ def sleeps():
 
 @pytest.fixture
 async def network(sleeps):
-    network = FakeNetwork(sleep=sleeps)
+    network = FakeNetwork(sleep=sleeps, requests=requests_with("p/1", "stuck/1"))
     handled: list[bytes] = []
 
     async def handle(sender: bytes, payload: bytes) -> bytes:
@@ -36,7 +37,7 @@ async def network(sleeps):
 
     for peer in (A, B, C):
         mesh = network.mesh(peer)
-        mesh.serve("p/1", handle)
+        mesh.serve("p/1", unchecked(handle))
         mesh.allow({A: (), B: (), C: ()})
         await mesh.start()
     network.handled = handled
@@ -89,7 +90,7 @@ async def test_a_killed_peer_stops_handling_and_fails_at_once(network):
         await forever.wait()
         return b""
 
-    network.mesh(B).serve("stuck/1", stuck)
+    network.mesh(B).serve("stuck/1", unchecked(stuck))
     asking = asyncio.create_task(network.mesh(A).request(B, "stuck/1", b""))
     await started.wait()
     network.kill(B)

@@ -10,12 +10,14 @@ from unittest.mock import AsyncMock, MagicMock, Mock, patch
 import pytest
 
 from tests.doubles.api import a_workload, features_api
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.conditions.table import health_of, verdict
 from tests.unit.node.instances.bindings import binding
 from tests.unit.secrecy.access.whole_node import Whole, whole_node
 from veil.api.extension import WriteHooks
 from veil.base.types import PeerId
-from veil.cluster.mesh.ports import Handler, PeerState
+from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.backups import capability as backups
 from veil.features.web_sites.capability import SitesCapability
 from veil.node import node
@@ -26,6 +28,7 @@ from veil.node.loop import Periodic
 from veil.node.parts import assembly
 from veil.node.parts.forward_references import Duty
 from veil.node.ports.capability import Capability
+from veil.secrecy.access.table import REQUESTS, Content
 
 pytestmark = pytest.mark.looptime
 
@@ -52,11 +55,11 @@ class Echo(Capability):
             Periodic(f"{self.loop} of the chain", lambda: note("chain"), PERIOD_S, needs_chain=True, woken_by_registry=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         async def answer(sender: PeerId, payload: bytes) -> bytes:
             return payload
 
-        return {self.protocol: answer}
+        return {self.protocol: unchecked(answer)}
 
     def conditions(self) -> list[Condition]:
         return [Condition(self.condition, "Heard", "Silent", lambda: "no echo")]
@@ -73,7 +76,10 @@ class Echo(Capability):
 
 @asynccontextmanager
 async def node_with(directory: Path, *capabilities: Capability) -> AsyncIterator[Whole]:
-    with patch.object(assembly, "CAPABILITIES", [Mock(return_value=one) for one in capabilities]):
+    with (
+        patch.object(assembly, "CAPABILITIES", [Mock(return_value=one) for one in capabilities]),
+        patch.dict(REQUESTS, dict.fromkeys(("echo/1", "other/1"), (Content.PUBLIC,))),
+    ):
         async with whole_node(directory) as whole:
             yield whole
 
@@ -131,6 +137,12 @@ async def test_a_loop_name_that_is_taken_is_refused(tmp_path: Path, name: str) -
     async with node_with(tmp_path, Echo(), Echo(name, "other/1", "Other")) as whole:
         with pytest.raises(ValueError, match=f"claim the loop {name}"):
             Duties(whole.node).loops()
+
+
+async def test_a_node_does_not_start_with_a_protocol_that_the_access_table_lacks(tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match="the access table lacks unlisted/1"):
+        async with node_with(tmp_path, Echo(protocol="unlisted/1")):
+            pass
 
 
 def test_two_that_claim_one_protocol_are_refused_before_either_serves() -> None:

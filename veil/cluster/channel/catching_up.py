@@ -20,6 +20,7 @@ from veil.cluster.channel.ledger import Ledger, assembled, key_bytes
 from veil.cluster.channel.ledgers import Ledgers
 from veil.cluster.channel.members import Members
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import Forbidden, Unavailable, Untrusted, VeilError
 from veil.model.wire.channel import (
     LEDGER_ROWS_MAX,
@@ -89,8 +90,8 @@ class CatchingUp:
         self._silent_s: dict[PeerId, float] = {}
         self._counted_s = 0.0
         self._check_batcher = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
-        mesh.serve(HEADS, self._serve_heads)
-        mesh.serve(LEDGER, self._serve_ledger)
+        mesh.serve(HEADS, CheckedHandler(any_member, self._serve_heads))
+        mesh.serve(LEDGER, CheckedHandler(any_member, self._serve_ledger))
 
     async def close(self) -> None:
         await self._check_batcher.close()
@@ -320,12 +321,12 @@ class CatchingUp:
 
     # answering
 
-    async def _serve_heads(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _serve_heads(self, request: AdmittedRequest[bytes]) -> bytes:
         answer = HeadsAnswer(heads=self._ledgers.ends())
-        return encode(HeadsAnswer(heads=None) if decode(payload, HeadsQuestion).known == digest(answer) else answer)
+        return encode(HeadsAnswer(heads=None) if decode(request.body, HeadsQuestion).known == digest(answer) else answer)
 
-    async def _serve_ledger(self, sender: PeerId, payload: bytes) -> bytes:
-        question = decode(payload, LedgerQuestion)
+    async def _serve_ledger(self, request: AdmittedRequest[bytes]) -> bytes:
+        question = decode(request.body, LedgerQuestion)
         ledger = self._ledgers.of(question.namespace)
         if ledger.head is None:
             return encode(LedgerAnswer(head=None))

@@ -14,6 +14,7 @@ from veil.cluster.channel.drafting import is_drafted
 from veil.cluster.channel.journal import ChannelJournal
 from veil.cluster.channel.state import ChannelState
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, signature_judged_later
 from veil.errors import Conflict, DeadlineExceeded, Untrusted, VeilError
 from veil.model.wire.channel import Attested, ReceiptAnswer
 from veil.model.wire.codec import decode, digest, encode
@@ -59,10 +60,10 @@ class Home:
         self._signatures = state.signatures
         self._forks = state.forks
         self._catch_up = catch_up
-        mesh.serve(RECEIPT, self._serve)
+        mesh.serve(RECEIPT, CheckedHandler(signature_judged_later, self._serve))
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
-        return encode(await self.judge(sender, decode(payload, Attested)))
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
+        return encode(await self.judge(request.sender, decode(request.body, Attested)))
 
     async def judge(self, sender: PeerId, proposal: Attested) -> ReceiptAnswer:
         """Returns this node's receipt for ``proposal``, or why there is none."""

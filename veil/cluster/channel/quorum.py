@@ -11,6 +11,7 @@ from veil.base.types import PeerId
 from veil.cluster.channel.authority import Seat, standby_majority
 from veil.cluster.channel.members import Members
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
 
 log = logging.getLogger(__name__)
@@ -30,7 +31,7 @@ class StandbyQuorum:
     def __init__(self, mesh: Mesh, members: Members) -> None:
         self._mesh = mesh
         self._members = members
-        mesh.serve(STANDS, self._serve)
+        mesh.serve(STANDS, CheckedHandler(any_member, self._serve))
 
     async def signers(self) -> list[Seat]:
         """Returns the seats that see this node's standstill, in the registry's order."""
@@ -63,7 +64,7 @@ class StandbyQuorum:
             log.info("%s does not say whether the chain stands: %s", peer_id_text(peer)[-8:], error.message)
             return None
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
         return self._block() if self._members.stands() else b""
 
     def _block(self) -> bytes:

@@ -13,6 +13,7 @@ from veil.cluster.channel.forks import Forks
 from veil.cluster.channel.ledgers import Ledgers
 from veil.cluster.channel.members import Members
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, signature_judged_later
 from veil.errors import Conflict, VeilError
 from veil.model.wire.channel import Attested
 from veil.model.wire.codec import decode, encode
@@ -46,7 +47,7 @@ class Spreading:
         self._catching_up = catching_up
         self._forks = forks
         self._tasks = TaskSet()
-        mesh.serve(CERTIFIED, self._receive_update)
+        mesh.serve(CERTIFIED, CheckedHandler(signature_judged_later, self._receive_update))
 
     async def close(self) -> None:
         await self._tasks.close()
@@ -83,8 +84,8 @@ class Spreading:
             return False
         return True
 
-    async def _receive_update(self, sender: PeerId, payload: bytes) -> bytes:
-        attested = decode(payload, Attested)
+    async def _receive_update(self, request: AdmittedRequest[bytes]) -> bytes:
+        attested = decode(request.body, Attested)
         self._forks.see(attested)
         ledger = self._ledgers.of(attested.update.namespace)
         if attested.update.number > ledger.number:
@@ -92,5 +93,5 @@ class Spreading:
             try:
                 self._ledgers.take(attested)
             except Conflict:
-                await self._catching_up.read(sender, attested.update.namespace)
+                await self._catching_up.read(request.sender, attested.update.namespace)
         return b""

@@ -8,9 +8,11 @@ from typing import Any
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.types import PeerId
 from veil.cluster.chain.endpoints.rpc import Rpc, RpcAnswer, RpcRefused
-from veil.cluster.light_client.calls import METHODS, Outcome, pack_outcomes, refusal, unpack_calls
+from veil.cluster.light_client.calls import METHODS, Outcome, RpcCall, pack_outcomes, refusal, unpack_calls
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import ChainUnavailable, Forbidden
 from veil.model.store.projection import Projection
+from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.light_client import ChainTip
 
@@ -35,10 +37,12 @@ class SeatAnswers:
         self._rpc = rpc
         self._stands = stands
         self._slots = NamespaceSlots(CALLS_AT_ONCE, "a small member's call")
+        self.serve_tip = CheckedHandler(any_member, self._answer_tip)
+        self.serve_calls = CheckedHandler(self._check_calls, self._make_calls)
 
-    async def serve_tip(self, _: PeerId, payload: bytes) -> bytes:
+    async def _answer_tip(self, request: AdmittedRequest[bytes]) -> bytes:
         """Answers as soon as the tip differs from the one in the question, and after HOLD_S at the latest."""
-        known_tip = decode(payload, ChainTip)
+        known_tip = decode(request.body, ChainTip)
         changed = asyncio.Event()
         unsubscribe = self._projection.subscribe(changed.set)
         try:
@@ -59,11 +63,14 @@ class SeatAnswers:
         stands = self._stands()
         return None if block is None or stands is None else ChainTip(block=block.number, stands=stands)
 
-    async def serve_calls(self, sender: PeerId, payload: bytes) -> bytes:
-        """Makes the calls here. Organisations take turns, so that none holds up the small members of another."""
+    async def _check_calls(self, sender: PeerId, payload: bytes) -> tuple[NodeRow, list[RpcCall]]:
         if (node := self._projection.members().get(sender)) is None:
             raise Forbidden("only members read the chain")
-        calls = unpack_calls(payload)
+        return node, unpack_calls(payload)
+
+    async def _make_calls(self, request: tuple[NodeRow, list[RpcCall]]) -> bytes:
+        """Makes the calls here. Organisations take turns, so that none holds up the small members of another."""
+        node, calls = request
         async with self._slots.hold(node.organisation, at_most_s=CALLS_MAX_S):
             answers = iter(await self._rpc().batch([(call.method, call.params) for call in calls if call.method in METHODS]))
             outcomes = [_outcome(next(answers)) if call.method in METHODS else refusal("no such method") for call in calls]

@@ -45,7 +45,6 @@ from veil.cluster.mesh.ports import (
     BLOB_MAX_BYTES,
     METADATA_MAX_BYTES,
     REQUEST_MAX_BYTES,
-    Handler,
     Member,
     PeerState,
     Reach,
@@ -53,6 +52,7 @@ from veil.cluster.mesh.ports import (
     with_small_marked,
 )
 from veil.cluster.mesh.sealing import open_reply, open_request, seal_reply, seal_request
+from veil.cluster.mesh.serving import CheckedHandler, RequestTable
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.model.wire.codec import Message
 
@@ -80,15 +80,18 @@ _ERRORS: dict[str, type[VeilError]] = {
 class LibP2PMesh:
     """Connects one node to the mesh.
 
+    ``requests`` says what it may serve.
     ``preset`` names the SWIM figures (:mod:`veil.cluster.mesh.swim.preset`). ``limits`` bound what other nodes may cost this one.
     ``capture`` records all that is given to receivers (:mod:`veil.cluster.mesh.capture`).
     """
 
+    # Many arguments: the node, what it may serve, and the mesh's settings.
     def __init__(
         self,
         identity: Identity,
         cluster: ClusterId,
         *,
+        requests: RequestTable,
         blobs: Path,
         addressing: Addressing | None = None,
         preset: str = "lan",
@@ -99,6 +102,7 @@ class LibP2PMesh:
         self.peer_id = identity.peer_id
         self._identity = identity
         self._cluster = cluster
+        self._requests = requests
         self._directory = blobs
         self._store = BlobStore(blobs)
         self._addressing = addressing or Addressing()
@@ -110,7 +114,7 @@ class LibP2PMesh:
         self._opened_capture = Capture(capture) if capture else None
         self._random = rng or SystemRandom()
         self._feed = Feed()
-        self._handlers: dict[str, Handler] = {}
+        self._handlers: dict[str, CheckedHandler] = {}
         self._addresses: dict[PeerId, tuple[str, ...]] = {}
         self._organisations: tuple[tuple[PeerId, str], ...] = ()
         self._small = frozenset[PeerId]()
@@ -172,7 +176,8 @@ class LibP2PMesh:
             self._members[peer] = Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
         self._send_allowed()
 
-    def serve(self, protocol: str, handler: Handler) -> None:
+    def serve(self, protocol: str, handler: CheckedHandler) -> None:
+        self._requests.require(protocol, handler)
         self._handlers[protocol] = handler
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:

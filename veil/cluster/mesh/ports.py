@@ -6,6 +6,7 @@ from enum import StrEnum
 from typing import NamedTuple, Protocol
 
 from veil.base.types import Digest, PeerId
+from veil.cluster.mesh.serving import CheckedHandler
 
 REQUEST_MAX_BYTES = 4 * 1024 * 1024
 BLOB_MAX_BYTES = 512 * 1024 * 1024
@@ -83,8 +84,11 @@ class Mesh(Protocol):
         """
         ...
 
-    def serve(self, protocol: str, handler: Handler) -> None:
-        """Answers requests of ``protocol`` (for example ``round/1``). An exception becomes MeshUnavailable at the caller."""
+    def serve(self, protocol: str, handler: CheckedHandler) -> None:
+        """Answers requests of ``protocol`` (for example ``round/1``). An exception becomes MeshUnavailable at the caller.
+
+        Raises what :meth:`veil.cluster.mesh.serving.RequestTable.require` raises, and then does not serve the protocol.
+        """
         ...
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from veil.api.extension import ApiExtension
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.autoscaling.api import autoscaling_api
 from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
@@ -38,7 +38,7 @@ class AutoscalingCapability(Capability):
             Periodic("statuses of autoscalers", self._statuses.sync, STATUSES_S, needs_chain=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return {AUTOSCALERS: self._statuses.serve}
 
     def api(self) -> ApiExtension:

@@ -5,7 +5,7 @@ from functools import partial
 
 from veil.api.extension import ApiExtension
 from veil.base.types import Obj, ReplicaKey
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.backups.api import backups_api
 from veil.features.backups.messages import BACKUP, OLD_BACKUP
 from veil.features.backups.node.jobs import JOBS_S, BackupJobs
@@ -58,7 +58,7 @@ class BackupCapability(Capability):
             Periodic("jobs on claims", self._jobs.sync, JOBS_S),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return {BACKUP: self._jobs.serve, OLD_BACKUP: self._jobs.serve_old}
 
     def api(self) -> ApiExtension:

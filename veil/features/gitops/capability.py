@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from veil.api.extension import ApiExtension
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.gitops.api import gitops_api
 from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.previews import Previews
@@ -34,7 +34,7 @@ class GitOpsCapability(Capability):
     def loops(self) -> list[Periodic]:
         return [Periodic("GitSources", self._sources.sync, SOURCES_S, needs_chain=True, woken_by_mesh=True)]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return {SOURCES: self._sources.serve, SOURCE_EVENTS: self._sources.events.serve}
 
     def api(self) -> ApiExtension:

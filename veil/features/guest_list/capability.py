@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from veil.api.guests import GUEST
 from veil.base.identity import peer_id_text
 from veil.base.types import ALIAS, LABEL_BORROWER, Obj, PeerId
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import Forbidden, VeilError
 from veil.features.guest_list.hosted import HostedGuests
 from veil.features.guest_list.messages import GUESTS, GuestList, GuestsQuestion, HostedGuest
@@ -61,15 +61,18 @@ class GuestListCapability(Capability):
             Periodic("guests of other machines", self._ask_siblings, ASK_S, needs_chain=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
-        return {GUESTS: self._serve}
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        return {GUESTS: CheckedHandler(self._check, self._serve)}
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Returns this node's guests to a sibling; empty if the sibling has the same list already."""
+    async def _check(self, sender: PeerId, payload: bytes) -> GuestsQuestion:
         if not self._state.view.access.are_siblings(self._peer, sender):
             raise Forbidden("a node lists its guests only for its own organisation")
+        return decode(payload, GuestsQuestion)
+
+    async def _serve(self, question: GuestsQuestion) -> bytes:
+        """Returns this node's guests to a sibling; empty if the sibling has the same list already."""
         answer = encode(GuestList(guests=self._hosted.all()))
-        return b"" if sha256(answer) == decode(payload, GuestsQuestion).known else answer
+        return b"" if sha256(answer) == question.known else answer
 
     async def _ask_siblings(self) -> None:
         siblings = self._state.view.access.siblings(self._peer)

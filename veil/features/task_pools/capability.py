@@ -5,9 +5,9 @@ from functools import partial
 
 from veil.api.extension import ApiExtension
 from veil.base.types import PeerId
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import NodeUnavailable
-from veil.features.task_pools.desk import TaskDesk
+from veil.features.task_pools.desk import AskedTasks, TaskDesk
 from veil.features.task_pools.scheduler import TaskHome, TaskScheduler
 from veil.features.task_pools.sizing import PoolSizing
 from veil.features.task_pools.writer import TaskWriter
@@ -66,8 +66,8 @@ class TasksCapability(Capability):
             Periodic("finished tasks", self._tend, TEND_S, needs_chain=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
-        return {TASK_NEWS: self._tasks.links.serve_news, TASKS: self._serve}
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        return {TASK_NEWS: self._tasks.links.serve_news, TASKS: CheckedHandler(self._check, self._serve)}
 
     def api(self) -> ApiExtension:
         return ApiExtension(wrap_writer=partial(TaskWriter, tasks=self._tasks))
@@ -82,10 +82,14 @@ class TasksCapability(Capability):
         if self._desk is not None:
             await self._desk.tend()
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _check(self, peer: PeerId, payload: bytes) -> tuple[TaskDesk, AskedTasks]:
         if self._desk is None or not self._state.follower.caught_up:
             raise NodeUnavailable("this node runs no tasks now")
-        return await self._desk.serve(peer, payload)
+        return self._desk, await self._desk.check(peer, payload)
+
+    async def _serve(self, request: tuple[TaskDesk, AskedTasks]) -> bytes:
+        desk, asked = request
+        return await desk.answer(asked)
 
     async def _request(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
         if peer == self._state.mesh.peer_id:

@@ -4,6 +4,7 @@ import logging
 from collections import Counter
 from dataclasses import dataclass, field
 from itertools import islice
+from typing import NamedTuple
 
 from veil.base.concurrency.work_queue import WorkQueue
 from veil.base.types import PeerId, Random, ReplicaKey
@@ -41,6 +42,12 @@ class _HomeState:
     waits_for_room: bool = False
 
 
+class AskedTasks(NamedTuple):
+    peer: PeerId
+    question: TasksQuestion
+    home: _HomeState
+
+
 class TaskDesk:
     """Serves TASKS. ``call`` sends TASK_NEWS to a home node."""
 
@@ -56,12 +63,16 @@ class TaskDesk:
         for key in slots.records:
             self._on_task_change(key)
 
-    async def serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Answers a TasksQuestion. A home node learns only of its own tasks. Raises WireInvalid, Unavailable."""
+    async def check(self, peer: PeerId, payload: bytes) -> AskedTasks:
+        """Returns the question with the sender's own tasks, the only ones that it learns of. Raises WireInvalid, Unavailable."""
         if not self._slots.is_known:
             raise NodeUnavailable("this node is starting")
         question = decode(payload, TasksQuestion)
-        home = self._homes.setdefault(peer, _HomeState())
+        return AskedTasks(peer, question, self._homes.setdefault(peer, _HomeState()))
+
+    async def answer(self, request: AskedTasks) -> bytes:
+        """Carries out a TasksQuestion. The slots check for each new task that the sender may start it there."""
+        peer, question, home = request
         is_in_turn = question.turn == home.turn
         turn = self._random.bytes(16)
         home.turn = turn

@@ -14,6 +14,7 @@ from veil.base.concurrency.work_queue import WorkQueue
 from veil.base.identity import parse_peer_id
 from veil.base.types import Clock, Obj, PeerId
 from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Forbidden, ImageUnavailable, LimitExceeded, VeilError
 from veil.features.task_pools.lifecycle import TaskLifecycle
 from veil.features.task_pools.records import TaskRecords, name_of, task_of
@@ -98,6 +99,7 @@ class HostLinks:
         self._links: dict[PeerId, _Link] = {}
         self._shunned_s: dict[str, float] = {}
         self.questions = WorkQueue("hosts of tasks", self._exchange)
+        self.serve_news = CheckedHandler(self._check_news, self._on_news)
 
     def is_usable(self, slot: Obj) -> bool:
         """True if the slot has a holder that answers. One that was never asked is asked now."""
@@ -112,9 +114,11 @@ class HostLinks:
             self.questions.add(peer)
         return self._links[peer]
 
-    async def serve_news(self, peer: PeerId, payload: bytes) -> bytes:
-        if peer in self._links:
-            self.questions.add(peer)
+    async def _check_news(self, peer: PeerId, payload: bytes) -> PeerId | RefusalReply:
+        return peer if peer in self._links else RefusalReply(b"")
+
+    async def _on_news(self, peer: PeerId) -> bytes:
+        self.questions.add(peer)
         return b""
 
     def note(self, run: Obj, *, exists: bool, is_restored: bool) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from veil.api.extension import ApiExtension
 from veil.base.types import Obj, PeerId, rfc3339
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import Forbidden, Unavailable, VeilError
 from veil.features.usage.borrowed import FETCH_S, BorrowedHours
 from veil.features.usage.lent import LentHours
@@ -70,8 +70,8 @@ class UsageCapability(Capability):
             Periodic("old hours", self._tidy, TIDY_S, needs_chain=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
-        return {STATEMENT: self._statements.serve, SUMS: self._serve_sums}
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        return {STATEMENT: self._statements.serve, SUMS: CheckedHandler(self._check_sums, self._serve_sums)}
 
     def api(self) -> ApiExtension:
         return ApiExtension(usage=self)
@@ -115,10 +115,13 @@ class UsageCapability(Capability):
             log.info("%s does not report its hours: %s", self._state.viewpoint.name_of(machine), error.message)
             return {}, {machine: 0}
 
-    async def _serve_sums(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check_sums(self, sender: PeerId, payload: bytes) -> SumsQuestion:
         if not self._state.view.access.are_siblings(self._peer, sender):
             raise Forbidden("a node adds up its hours only for its own organisation")
-        return encode(await self._sums(decode(payload, SumsQuestion).edges))
+        return decode(payload, SumsQuestion)
+
+    async def _serve_sums(self, question: SumsQuestion) -> bytes:
+        return encode(await self._sums(question.edges))
 
     async def _sums(self, edges: Sequence[int]) -> UsageSums:
         if not self._state.follower.caught_up:

@@ -29,6 +29,7 @@ from msgspec.structs import replace
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Digest, PeerId
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import NotFound, Unavailable, Untrusted, VeilError
 from veil.model.store.projection import Projection
 from veil.model.store.rows import EpochRow
@@ -84,7 +85,7 @@ class EpochGate:
         self._unshared: set[Digest] = set()
         """The epochs that were refused because one organisation may have their whole key."""
         self._passes = 0
-        mesh.serve(EPOCH_CONSENTS, self._serve)
+        mesh.serve(EPOCH_CONSENTS, CheckedHandler(any_member, self._serve))
 
     def admits(self, row: EpochRow) -> bool:
         """True if the node may use the epoch. Raises StorageUnavailable."""
@@ -237,8 +238,8 @@ class EpochGate:
             return open_signed(signed, self._projection.cluster, EpochConsent).digest == digest
         return False
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        digest = Digest(decode(payload, ConsentsQuestion).digest)
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
+        digest = Digest(decode(request.body, ConsentsQuestion).digest)
         kept = next((accepted.consents for accepted in self._accepted.values() if accepted.digest == digest), ())
         return encode(ConsentsAnswer(consents=(*self._own_consent(digest), *kept)))
 

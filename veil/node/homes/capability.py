@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from veil.base.types import Clock, NamespaceId
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.model.wire.objects import namespace_id
 from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.homes.deposits import NameDeposits
@@ -71,7 +71,7 @@ class HomesCapability(Capability):
             Periodic("unused home keys", self._keys.sweep, SWEEP_S, removes=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return self._keeper.handlers
 
     async def _listen(self) -> None:

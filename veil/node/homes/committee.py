@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from veil.base.types import PeerId
-from veil.cluster.mesh.ports import Handler, Mesh, PeerState
+from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.node.peers.reachability import ASK_DEADLINE_S
 from veil.secrecy.placement.gate.claims import needs_endorsements
 from veil.secrecy.placement.local import Local
@@ -27,7 +28,7 @@ class CommitteeLink:
 
     mesh: Mesh
     committee: Callable[[], ShareHolders | None]
-    own: Mapping[str, Handler]
+    own: Mapping[str, CheckedHandler]
 
     async def ask(self, member: PeerId, protocol: str, payload: bytes) -> bytes:
         """Returns a member's answer. Raises VeilError."""

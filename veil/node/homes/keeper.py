@@ -11,7 +11,8 @@ from pathlib import Path
 
 from veil.base.durable import replace_file
 from veil.base.types import Clock, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
-from veil.cluster.mesh.ports import Handler, Mesh
+from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Forbidden, Unavailable, WireInvalid
 from veil.model.store.projection import Projection
 from veil.model.wire.codec import decode, encode, sha256
@@ -60,7 +61,10 @@ class NamesKeeper:
         self._admit = admit
         self._reports: dict[NamespaceId, _Reports] = {}
         self._writing = asyncio.Lock()
-        self.handlers: dict[str, Handler] = {NAMES_DEPOSIT: self._store_deposit, STANDBY_NAMES: self._answer}
+        self.handlers = {
+            NAMES_DEPOSIT: CheckedHandler(self._check_deposit, self._store_deposit),
+            STANDBY_NAMES: CheckedHandler(self._check_holder, self._answer),
+        }
 
     async def sweep(self) -> None:
         """Forgets deleted namespaces, and old reports. The view must be complete."""
@@ -75,10 +79,14 @@ class NamesKeeper:
         """Returns the file of the namespace's deposit. A later namespace of the same name has another file, and gets nothing."""
         return self._folder / (namespace + self._projection.life(namespace).name).hex()
 
-    async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check_deposit(self, sender: PeerId, payload: bytes) -> tuple[NamespaceId, bytes]:
         namespace = decode(payload, NamesDeposit).namespace
         if sender not in self._projection.namespace(namespace).homes:
             raise Forbidden("only a home node leaves the names of a namespace")
+        return namespace, payload
+
+    async def _store_deposit(self, request: tuple[NamespaceId, bytes]) -> bytes:
+        namespace, payload = request
         try:
             async with self._writing:
                 await asyncio.to_thread(replace_file, self._path(namespace), payload)
@@ -86,23 +94,30 @@ class NamesKeeper:
             raise Unavailable(f"this node cannot store the names: {error.strerror}") from error
         return b""
 
-    async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check_holder(
+        self, sender: PeerId, payload: bytes
+    ) -> tuple[StandbyQuestion, tuple[HeldReplica, ...]] | RefusalReply:
+        """Records a holder's report, and admits it if one of its replicas is among the wanted ones, which it returns."""
         question = decode(payload, StandbyQuestion)
         now_s = self._clock.monotonic_s()
         namespace = question.namespace
         if alive_among(self._mesh, self._projection.namespace(namespace).homes):
-            return b""
+            return RefusalReply(b"")
         if not (held := self._admitted_replicas(sender, question)):
-            return b""
+            return RefusalReply(b"")
         self._expire(namespace)
         reports = self._reports.setdefault(namespace, _Reports(now_s))
         reports.by_holder[sender] = now_s, held
         if now_s - reports.since_s < LISTEN_S:
-            return b""
+            return RefusalReply(b"")
         replicas = self._still_wanted([replica for _, reported in reports.by_holder.values() for replica in reported])
         if all(replica.peer != sender for replica in replicas):
-            return b""
-        deposit = self._read_deposit(namespace)
+            return RefusalReply(b"")
+        return question, replicas
+
+    async def _answer(self, request: tuple[StandbyQuestion, tuple[HeldReplica, ...]]) -> bytes:
+        question, replicas = request
+        deposit = self._read_deposit(question.namespace)
         is_known = deposit is not None and sha256(deposit.box) == question.known
         return encode(StandbyAnswer(replicas=replicas, deposit=None if is_known else deposit))
 

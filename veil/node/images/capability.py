@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Mapping
 
 from veil.base.types import NamespaceId, PeerId, namespace_of
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.host.runtime.containerd import ContainerdRuntime
 from veil.host.runtime.images.namespace_images import NamespaceImages
 from veil.host.runtime.images.reference import ImageReference
@@ -26,19 +26,22 @@ class ImagesCapability(Capability):
         if isinstance(node.local.runtime, ContainerdRuntime):
             node.local.runtime.home_source = self._source
 
-    def protocols(self) -> Mapping[str, Handler]:
-        return {IMAGE_PIECE: self._serve}
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        return {IMAGE_PIECE: CheckedHandler(self._check, self._serve)}
 
     def _source(self, reference: ImageReference) -> HomeSource:
         homes = self._state.view.access.homes(namespace_id(reference.namespace))
         return HomeSource(self._state.mesh, homes, reference, self._local.clock)
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check(self, sender: PeerId, payload: bytes) -> ImagePieceQuestion | RefusalReply:
         question = decode(payload, ImagePieceQuestion)
+        if not self._state.follower.caught_up or not self._holds(sender, namespace_id(question.namespace)):
+            return RefusalReply(encode(ImagePiece("refused")))
+        return question
+
+    async def _serve(self, question: ImagePieceQuestion) -> bytes:
         namespace = namespace_id(question.namespace)
         data = None
-        if not self._state.follower.caught_up or not self._holds(sender, namespace):
-            return encode(ImagePiece("refused"))
         if self._state.viewpoint.gives_images(namespace):
             images = NamespaceImages(self._local.settings.directory, question.namespace)
             data = await asyncio.to_thread(images.read, question.digest, question.offset, question.count)

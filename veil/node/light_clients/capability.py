@@ -1,11 +1,12 @@
 """Lets a node with a copy of the members' chain answer small members, and runs a small member's own light client."""
 
 from collections.abc import Mapping
+from typing import NoReturn, assert_never
 
 from veil.base.types import PeerId
 from veil.cluster.light_client.seat import SeatAnswers
 from veil.cluster.members_chain.files import ChainFiles
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import Forbidden
 from veil.model.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL
 from veil.node.loop import Periodic
@@ -32,9 +33,9 @@ class LightClientsCapability(Capability):
     def loops(self) -> list[Periodic]:
         return [Periodic("light client", self._client.sync, SYNC_S, woken_by_registry=True)] if self._client else []
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         if not self._has_chain:
-            return dict.fromkeys((TIP_PROTOCOL, CALLS_PROTOCOL), _refuse)
+            return dict.fromkeys((TIP_PROTOCOL, CALLS_PROTOCOL), CheckedHandler(_refuse, _never))
         return {TIP_PROTOCOL: self._answers.serve_tip, CALLS_PROTOCOL: self._answers.serve_calls}
 
     async def close(self) -> None:
@@ -42,6 +43,10 @@ class LightClientsCapability(Capability):
             await self._client.close()
 
 
-async def _refuse(sender: PeerId, payload: bytes) -> bytes:
+async def _refuse(sender: PeerId, payload: bytes) -> NoReturn:
     """Refuses the request, so that no member can spend the calls that this node's operator buys from a provider."""
     raise Forbidden("this node has no copy of the members' chain")
+
+
+async def _never(request: NoReturn) -> bytes:
+    assert_never(request)

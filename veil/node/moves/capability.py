@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.model.manifest.kubernetes.disruption_budgets import KIND
 from veil.model.wire.placement.moves import MOVE_TURNS
 from veil.node.loop import Periodic
@@ -31,5 +31,5 @@ class MovesCapability(Capability):
             Periodic("disruption budgets", statuses, STATUS_S, rest_s=STATUS_REST_S, needs_chain=True, woken_by_kinds=kinds),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return {MOVE_TURNS: self._judge.serve}

@@ -7,9 +7,11 @@ so without one. So a node that takes over needs no state, and the drains of olde
 
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple
 
 from veil.api.kubernetes.pods import labels_of_pod
 from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import ManifestInvalid
 from veil.model.manifest.kubernetes import disruption_budgets
 from veil.model.manifest.kubernetes.disruption_budgets import KIND, is_unshared
@@ -40,6 +42,14 @@ def anchored_budgets(projection: Projection, namespace: NamespaceId) -> dict[Obj
     return {row.object_id: row.generation for row in rows if envelope_of(row) is not None}
 
 
+class _AskedTurns(NamedTuple):
+    """Holds an admitted question. ``leaves`` has those of its replicas that the sender holds, and this node judges."""
+
+    keys: list[ReplicaKey]
+    leaves: dict[ReplicaKey, Leaf]
+    is_acting: bool
+
+
 class TurnJudge:
     """Answers draining nodes from the holders that this node's gate has admitted."""
 
@@ -52,9 +62,9 @@ class TurnJudge:
         self._peer = node.local.identity.peer_id
         self._granted_s: dict[Leaf, float] = {}
         """When each turn was last given. It counts for a lease, and the holder's status says the rest."""
+        self.serve = CheckedHandler(self._check, self._answer)
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers a TurnsQuestion. Raises WireInvalid."""
+    async def _check(self, sender: PeerId, payload: bytes) -> _AskedTurns:
         question = decode(payload, TurnsQuestion)
         keys = [
             ReplicaKey(ObjectId(workload_id), Generation(generation), replica)
@@ -67,6 +77,10 @@ class TurnJudge:
             is_ours = key.namespace_id == question.namespace and (is_acting or self._placement.coordinates(key.object_id))
             if is_ours and holder is not None and holder.peer == sender and self._state.follower.caught_up:
                 leaves[key] = holder.bound.leaf
+        return _AskedTurns(keys, leaves, is_acting)
+
+    async def _answer(self, request: _AskedTurns) -> bytes:
+        keys, leaves, is_acting = request
         verdicts = self._give_turns(leaves, with_budgets=is_acting) if leaves else {}
         return encode(TurnsAnswer(tuple(verdicts.get(key, "Unjudged") for key in keys)))
 

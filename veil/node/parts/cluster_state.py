@@ -21,6 +21,7 @@ from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
 from veil.secrecy.access.log import AccessLog
+from veil.secrecy.access.table import MESH_REQUESTS
 from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.contents import Contents
 from veil.secrecy.objects.names.keys import NameKeys
@@ -70,6 +71,7 @@ def make_cluster_state(local: LocalResources, forward: ForwardReferences) -> Clu
     mesh = LibP2PMesh(
         local.identity,
         chain.cluster,
+        requests=MESH_REQUESTS,
         blobs=directory / "blobs",
         addressing=Addressing(
             listen=local.listen,

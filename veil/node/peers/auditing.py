@@ -15,6 +15,7 @@ from typing import Any
 from veil.base.identity import peer_id_text
 from veil.base.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import DigestMismatch, Forbidden, InvalidInput, NotFound, VeilError
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.journal import Binding
@@ -76,7 +77,7 @@ class Auditing:
         self._bindings = bindings
         self._evaluating = asyncio.Lock()
         """Audits evaluate one at a time, so that they cannot fill the evaluator's queue."""
-        mesh.serve(AUDIT, self._serve)
+        mesh.serve(AUDIT, CheckedHandler(self._check, self._serve))
 
     # for this node's users
 
@@ -265,8 +266,8 @@ class Auditing:
 
     # for others
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Answers another node with the records of a leaf that it may read. Raises Forbidden, NotFound."""
+    async def _check(self, peer: PeerId, payload: bytes) -> AuditAnswer:
+        """Returns the records of a leaf that another node may read. Raises Forbidden, NotFound."""
         answer = self._own_answer(Digest(decode(payload, AuditQuestion).leaf), {})
         bound = answer.bound or (answer.signed if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) else None)
         if bound is None:
@@ -277,9 +278,12 @@ class Auditing:
         if Content.TRANSCRIPTS in self._access.readable_contents(
             AUDIT, peer, namespace, [Party.COMMITTEE] if is_in_committee else []
         ):
-            return encode(answer)
+            return answer
         self._access.check(AUDIT, peer, namespace)
-        return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=answer.bound, transcript=None))
+        return answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=answer.bound, transcript=None)
+
+    async def _serve(self, readable: AuditAnswer) -> bytes:
+        return encode(readable)
 
     # what is shown
 

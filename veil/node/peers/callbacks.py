@@ -12,6 +12,7 @@ from veil.base.bounded_dict import BoundedDict
 from veil.base.identity import peer_id_text
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
 from veil.host.services.meeting import TOKEN_S, make_token
 from veil.host.services.state import DIALS_OUT, Meeting, ServiceAddress
@@ -63,8 +64,8 @@ class Calling:
             for meeting in (carrier.meetings if carrier is not None else ())
         }
         reachability.call = self.call
-        member.mesh.serve(WANTED, self._on_wanted)
-        member.mesh.serve(MEETING, self._on_meeting)
+        member.mesh.serve(WANTED, CheckedHandler(any_member, self._on_wanted))
+        member.mesh.serve(MEETING, CheckedHandler(any_member, self._on_meeting))
 
     # the node that seeks
 
@@ -117,8 +118,9 @@ class Calling:
 
     # the node that waits
 
-    async def _on_wanted(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _on_wanted(self, request: AdmittedRequest[bytes]) -> bytes:
         """Starts to wait at the first offered place that this node reaches, and answers with that place."""
+        sender, payload = request
         places = decode(payload, ServiceWanted).places if self._carrier is not None else ()
         reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
         accepted = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
@@ -138,7 +140,8 @@ class Calling:
 
     # the third
 
-    async def _on_meeting(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _on_meeting(self, request: AdmittedRequest[bytes]) -> bytes:
+        sender, payload = request
         waiter = PeerId(decode(payload, ServiceMeetingAsked).waiter)
         return encode(MeetingPlaces(places=self._make_place(sender, waiter) if self._is_member(waiter) else ()))
 

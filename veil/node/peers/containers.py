@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from veil.base.identity import peer_id_text
 from veil.base.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.host.agent.status import same
 from veil.model.wire.codec import decode, encode
@@ -49,7 +50,7 @@ class MeshContainers:
         self._reports = reports
         self._asked: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
         """For each replica: the status that it had when its winner was last asked, and when to ask again."""
-        mesh.serve(CONTAINERS, self._serve)
+        mesh.serve(CONTAINERS, CheckedHandler(self._check, self._serve))
 
     async def sync(self) -> None:
         """Asks each winner for up to REPLICAS_MAX replicas. The next call asks for the rest."""
@@ -85,12 +86,14 @@ class MeshContainers:
             log.debug("%s does not report its containers: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _check(self, peer: PeerId, payload: bytes) -> list[ReplicaKey | None]:
+        """Returns the replicas in the question, with None in place of each that ``peer`` may not read."""
         replicas = decode(payload, ContainersQuestion).replicas
         keys = [
             ReplicaKey(ObjectId(workload_id), Generation(generation), replica) for workload_id, generation, replica in replicas
         ]
-        reports = (
-            self._local_reports(key) if self._access.readable_contents(CONTAINERS, peer, key.namespace_id) else () for key in keys
-        )
+        return [key if self._access.readable_contents(CONTAINERS, peer, key.namespace_id) else None for key in keys]
+
+    async def _serve(self, readable: list[ReplicaKey | None]) -> bytes:
+        reports = (() if key is None else self._local_reports(key) for key in readable)
         return encode(ContainersAnswer(replicas=tuple(reports)))

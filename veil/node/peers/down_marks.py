@@ -22,6 +22,7 @@ from veil.base.types import Address, ObjectId, PeerId
 from veil.cluster.chain.ports import Chain
 from veil.cluster.mesh.budget import Bucket, Buckets
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Conflict, VeilError
 from veil.model.store.rows import MEMBER_STATUSES, NodeRow
 from veil.model.wire.codec import decode, encode
@@ -83,7 +84,7 @@ class DownMarks:
         self._marks = Buckets[PeerId](MARKS_OF_PEER, MARKS_OF_PEER_PER_S, PEERS_MAX, local.now)
         self._all_marks = Bucket.full(MARKS, MARKS_PER_S, local.now())
         self._returns = Bucket.full(RETURNS, RETURNS_PER_S, local.now())
-        mesh.serve(MARK_DOWN, self._serve)
+        mesh.serve(MARK_DOWN, CheckedHandler(self._check, self._serve))
 
     async def sync(self) -> None:
         """Comes back if this node is marked; else marks the members that it is this node's turn to mark."""
@@ -230,12 +231,16 @@ class DownMarks:
             death.signed = incarnation, await self._chain.sign_mark_down(peer, incarnation)
         return death.signed[1]
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check(self, sender: PeerId, payload: bytes) -> tuple[MarkDownQuestion, dict[PeerId, NodeRow]] | RefusalReply:
         question = decode(payload, MarkDownQuestion)
-        peer = PeerId(question.peer)
         members = self._track_deaths()
         if sender not in members or self._local.peer not in members:
-            return encode(MarkDownAnswer(signature=b"", reason="NotMember"))
+            return RefusalReply(encode(MarkDownAnswer(signature=b"", reason="NotMember")))
+        return question, members
+
+    async def _serve(self, request: tuple[MarkDownQuestion, dict[PeerId, NodeRow]]) -> bytes:
+        question, members = request
+        peer = PeerId(question.peer)
         if reason := self._refusal_reason(peer, members):
             return encode(MarkDownAnswer(signature=b"", reason=reason))
         death = self._deaths[peer]

@@ -11,15 +11,16 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 import msgspec
 
 from veil.base.concurrency.task_set import TaskSet
 from veil.base.identity import Identity, peer_id_text
-from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
+from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey
 from veil.client.answers import error_of_class
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.host.agent.ports import SessionSource
 from veil.host.runtime.ports import ExecSession
@@ -63,7 +64,17 @@ WAIT_S = 1.0
 
 DEADLINE_S = 10.0
 
-_Q = TypeVar("_Q", bound=Message)
+_T = TypeVar("_T")
+_Q = TypeVar("_Q", bound=ExecOpen | PortOpen | RestartOne | EphemeralAdd | AttachOpen)
+
+
+class _ReplicaRequest(NamedTuple, Generic[_Q]):
+    """Holds an admitted question about a replica, and the user that it names."""
+
+    peer: PeerId
+    key: ReplicaKey
+    question: _Q
+    user: str
 
 
 @dataclass(slots=True)
@@ -99,16 +110,13 @@ class MeshExecs:
         self._served: dict[bytes, _ServedSession] = {}
         self._slots = MemberSlots(SESSIONS_MAX, self._forget)
         self._ending = TaskSet()
-        for protocol, serve in (
-            (OPEN, self._serve_open),
-            (PORT, self._serve_port),
-            (RESTART, self._serve_restart),
-            (EPHEMERAL, self._serve_ephemeral),
-            (ATTACH, self._serve_attach),
-            (INPUT, self._serve_input),
-            (NEXT, self._serve_next),
-        ):
-            mesh.serve(protocol, _with_errors(serve))
+        mesh.serve(OPEN, _with_errors(self._replica_check(OPEN, ExecOpen), self._serve_open))
+        mesh.serve(PORT, _with_errors(self._replica_check(PORT, PortOpen), self._serve_port))
+        mesh.serve(RESTART, _with_errors(self._replica_check(RESTART, RestartOne), self._serve_restart))
+        mesh.serve(EPHEMERAL, _with_errors(self._replica_check(EPHEMERAL, EphemeralAdd), self._serve_ephemeral))
+        mesh.serve(ATTACH, _with_errors(self._replica_check(ATTACH, AttachOpen), self._serve_attach))
+        mesh.serve(INPUT, _with_errors(self._check_input, self._serve_input))
+        mesh.serve(NEXT, _with_errors(self._check_next, self._serve_next))
 
     async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool, user: str = "") -> ExecSession:
         """Starts a command in the Instance.
@@ -208,24 +216,35 @@ class MeshExecs:
 
     # what others ask
 
-    async def _serve_open(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _decode_with_user(payload, ExecOpen)
-        key = self._admit(OPEN, peer, question)
+    def _replica_check(self, protocol: str, kind: type[_Q]) -> Callable[[PeerId, bytes], Awaitable[_ReplicaRequest[_Q]]]:
+        """Returns the check of a question about a replica, which raises Forbidden or WireInvalid."""
+
+        async def check(peer: PeerId, payload: bytes) -> _ReplicaRequest[_Q]:
+            question, user = _decode_with_user(payload, kind)
+            key = ReplicaKey(ObjectId(question.object_id), Generation(question.generation), question.replica)
+            self._access.check(protocol, peer, key.namespace_id)
+            return _ReplicaRequest(peer, key, question, user)
+
+        return check
+
+    async def _serve_open(self, request: _ReplicaRequest[ExecOpen]) -> ExecOutput:
+        peer, key, question, user = request
+        self._slots.take(question.session, peer)
         log.info("%s runs a command in %s", peer_id_text(peer), key.text)
         self._note(peer, key, "exec", user)
         opening = self._sessions.open_exec(key, question.container, question.command, tty=question.tty)
         return await self._register(question.session, peer, key, opening)
 
-    async def _serve_port(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _decode_with_user(payload, PortOpen)
-        key = self._admit(PORT, peer, question)
+    async def _serve_port(self, request: _ReplicaRequest[PortOpen]) -> ExecOutput:
+        peer, key, question, user = request
+        self._slots.take(question.session, peer)
         log.info("%s connects to port %d of %s", peer_id_text(peer), question.port, key.text)
         self._note(peer, key, "portforward", user)
         return await self._register(question.session, peer, key, self._sessions.open_port(key, question.port))
 
-    async def _serve_restart(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _decode_with_user(payload, RestartOne)
-        key = self._admit(RESTART, peer, question)
+    async def _serve_restart(self, request: _ReplicaRequest[RestartOne]) -> ExecOutput:
+        peer, key, question, user = request
+        self._slots.take(question.session, peer)
         log.info("%s restarts %s", peer_id_text(peer), key.text)
         self._note(peer, key, "restart", user)
 
@@ -234,10 +253,8 @@ class MeshExecs:
 
         return await self._register(question.session, peer, key, begin())
 
-    async def _serve_ephemeral(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _decode_with_user(payload, EphemeralAdd)
-        key = ReplicaKey(ObjectId(question.object_id), Generation(question.generation), question.replica)
-        self._access.check(EPHEMERAL, peer, key.namespace_id)
+    async def _serve_ephemeral(self, request: _ReplicaRequest[EphemeralAdd]) -> ExecOutput:
+        peer, key, question, user = request
         log.info("%s adds a container to %s", peer_id_text(peer), key.text)
         self._note(peer, key, "ephemeralcontainers", user)
         try:
@@ -247,19 +264,12 @@ class MeshExecs:
         await self._sessions.add_ephemeral(key, container)
         return ExecOutput()
 
-    async def _serve_attach(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _decode_with_user(payload, AttachOpen)
-        key = self._admit(ATTACH, peer, question)
+    async def _serve_attach(self, request: _ReplicaRequest[AttachOpen]) -> ExecOutput:
+        peer, key, question, user = request
+        self._slots.take(question.session, peer)
         log.info("%s attaches to a container of %s", peer_id_text(peer), key.text)
         self._note(peer, key, "attach", user)
         return await self._register(question.session, peer, key, self._sessions.attach(key, question.container))
-
-    def _admit(self, request: str, peer: PeerId, question: ExecOpen | PortOpen | RestartOne | AttachOpen) -> ReplicaKey:
-        """Reserves a slot for the session, and returns the replica's key. Raises Forbidden, AlreadyExists, LimitExceeded."""
-        workload_id = ObjectId(question.object_id)
-        self._access.check(request, peer, namespace_of(workload_id))
-        self._slots.take(question.session, peer)
-        return ReplicaKey(workload_id, Generation(question.generation), question.replica)
 
     async def _register(self, name: bytes, peer: PeerId, key: ReplicaKey, opening: Awaitable[ExecSession]) -> ExecOutput:
         """Waits for the session to open, and serves it. Raises LimitExceeded if it has lost its slot meanwhile."""
@@ -276,9 +286,12 @@ class MeshExecs:
         self._served[name] = _ServedSession(peer, key.namespace_id, session, self._idle_timer(name))
         return ExecOutput()
 
-    async def _serve_input(self, peer: PeerId, payload: bytes) -> ExecOutput:
+    async def _check_input(self, peer: PeerId, payload: bytes) -> tuple[ExecInput, ExecSession]:
         message = decode(payload, ExecInput)
-        session = self._find(INPUT, message.session, peer).session
+        return message, self._find(INPUT, message.session, peer).session
+
+    async def _serve_input(self, request: tuple[ExecInput, ExecSession]) -> ExecOutput:
+        message, session = request
         if message.columns and message.rows:
             await session.resize(message.columns, message.rows)
         if message.data:
@@ -289,9 +302,12 @@ class MeshExecs:
             self._forget(message.session)
         return ExecOutput()
 
-    async def _serve_next(self, peer: PeerId, payload: bytes) -> ExecOutput:
+    async def _check_next(self, peer: PeerId, payload: bytes) -> tuple[bytes, _ServedSession]:
         name = decode(payload, ExecNext).session
-        served = self._find(NEXT, name, peer)
+        return name, self._find(NEXT, name, peer)
+
+    async def _serve_next(self, request: tuple[bytes, _ServedSession]) -> ExecOutput:
+        name, served = request
         served.idle.cancel()
         served.idle = self._idle_timer(name)
         served.reading = served.reading or asyncio.create_task(served.session.read())
@@ -342,18 +358,28 @@ def _decode_with_user(payload: bytes, kind: type[_Q]) -> tuple[_Q, str]:
     return (decode(outer.question, kind), outer.user) if isinstance(outer, ForUser) else (decode(payload, kind), "")
 
 
-def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Callable[[PeerId, bytes], Awaitable[bytes]]:
-    """Wraps a handler so that a VeilError is sent as its answer. The mesh would only report that no answer came."""
+def _with_errors(check: Callable[[PeerId, bytes], Awaitable[_T]], serve: Callable[[_T], Awaitable[ExecOutput]]) -> CheckedHandler:
+    """Joins a check and its handler so that a VeilError is sent as the answer. The mesh would only report that no answer came."""
 
-    async def answer(peer: PeerId, payload: bytes) -> bytes:
+    async def admit(peer: PeerId, payload: bytes) -> _T | RefusalReply:
         try:
-            return encode(await serve(peer, payload))
+            return await check(peer, payload)
         except VeilError as error:
-            message = error.message[:ERROR_MAX_CHARS]
-            hint = error.hint[:ERROR_MAX_CHARS]
-            return encode(ExecOutput(end=True, error=error.reason, message=message, hint=hint))
+            return RefusalReply(_error_reply(error))
 
-    return answer
+    async def answer(request: _T) -> bytes:
+        try:
+            return encode(await serve(request))
+        except VeilError as error:
+            return _error_reply(error)
+
+    return CheckedHandler(admit, answer)
+
+
+def _error_reply(error: VeilError) -> bytes:
+    message = error.message[:ERROR_MAX_CHARS]
+    hint = error.hint[:ERROR_MAX_CHARS]
+    return encode(ExecOutput(end=True, error=error.reason, message=message, hint=hint))
 
 
 async def _ask(mesh: Mesh, peer: PeerId, protocol: str, question: Message) -> ExecOutput:

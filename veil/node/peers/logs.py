@@ -9,11 +9,13 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
+from functools import partial
 
 from veil.api.streams.logs import ENDED
 from veil.base.identity import Identity
 from veil.base.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler
 from veil.errors import Forbidden, NotFound, VeilError
 from veil.host.agent.ports import SessionSource
 from veil.model.wire import compatibility
@@ -61,9 +63,9 @@ class MeshLogs:
         self._random = random
         self._readers: dict[bytes, _Reader] = {}
         self._slots = MemberSlots(READERS_MAX, self._forget)
-        mesh.serve(OPEN, self._serve_open)
-        mesh.serve(OPEN_FOR_SITE, self._serve_site)
-        mesh.serve(NEXT, self._serve_next)
+        mesh.serve(OPEN, CheckedHandler(self._check_open, self._serve_open))
+        mesh.serve(OPEN_FOR_SITE, CheckedHandler(self._check_site, partial(self._serve_open, for_site=True)))
+        mesh.serve(NEXT, CheckedHandler(self._check_next, self._answer_with_chunk))
 
     async def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields the Instance's log in pieces. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
@@ -95,16 +97,20 @@ class MeshLogs:
                 return
             answer = await self._mesh.request(peer, NEXT, encode(LogNext(reader=question.reader)), deadline_s=DEADLINE_S)
 
-    async def _serve_site(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _check_site(self, peer: PeerId, payload: bytes) -> AdmittedRequest[LogOpen]:
         if not self._is_sibling(peer):
             raise Forbidden("only the nodes of this node's organisation read logs as its site")
-        return await self._serve_open(peer, payload, for_site=True)
+        return AdmittedRequest(peer, decode(payload, LogOpen))
 
-    async def _serve_open(self, peer: PeerId, payload: bytes, *, for_site: bool = False) -> bytes:
+    async def _check_open(self, peer: PeerId, payload: bytes) -> AdmittedRequest[LogOpen]:
         question = decode(payload, LogOpen)
-        workload_id = ObjectId(question.object_id)
         if not self._is_sibling(peer):
-            self._access.check(OPEN, peer, namespace_of(workload_id))
+            self._access.check(OPEN, peer, namespace_of(ObjectId(question.object_id)))
+        return AdmittedRequest(peer, question)
+
+    async def _serve_open(self, request: AdmittedRequest[LogOpen], *, for_site: bool = False) -> bytes:
+        peer, question = request
+        workload_id = ObjectId(question.object_id)
         self._slots.take(question.reader, peer)
         options = replace(question.options, for_site=for_site)
         pieces = self._sessions.logs(ReplicaKey(workload_id, Generation(question.generation), question.replica), options)
@@ -113,15 +119,19 @@ class MeshLogs:
         self._readers[question.reader] = _Reader(
             peer, namespace_of(workload_id), for_site, queue, task, self._idle_timer(question.reader)
         )
-        return await self._answer_with_chunk(question.reader, peer)
+        return await self._answer_with_chunk(AdmittedRequest(peer, question.reader))
 
-    async def _serve_next(self, peer: PeerId, payload: bytes) -> bytes:
-        return await self._answer_with_chunk(decode(payload, LogNext).reader, peer)
-
-    async def _answer_with_chunk(self, name: bytes, peer: PeerId) -> bytes:
+    async def _check_next(self, peer: PeerId, payload: bytes) -> AdmittedRequest[bytes]:
+        """Returns the name of a reader that ``peer`` has opened. Its permission is checked again when the chunk is there."""
+        name = decode(payload, LogNext).reader
         reader = self._readers.get(name)
         if reader is None or reader.peer != peer:
             raise NotFound("no such log stream; it may have been idle for too long")
+        return AdmittedRequest(peer, name)
+
+    async def _answer_with_chunk(self, request: AdmittedRequest[bytes]) -> bytes:
+        peer, name = request
+        reader = self._readers[name]
         reader.idle.cancel()
         reader.idle = self._idle_timer(name)
         chunk = await self._next_chunk(name, reader)

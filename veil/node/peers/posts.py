@@ -14,9 +14,10 @@ from veil.base.concurrency.task_set import TaskSet
 from veil.base.types import PEER_ID_BYTES, Clock, PeerId
 from veil.cluster.mesh.budget import Buckets
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, RefusalReply
 from veil.errors import VeilError, WireInvalid
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.posts import PIECE_MESSAGE_MAX_BYTES, QUESTION_MAX_BYTES, PostQuestion
+from veil.model.wire.peers.posts import PIECE_MESSAGE_MAX_BYTES, QUESTION_MAX_BYTES, PostPiece, PostQuestion
 from veil.secrecy.ceremony.post.leftovers import clear_abandoned
 from veil.secrecy.ceremony.post.local_socket import SOCKET, PostFrame, receive_frame, send_frame
 from veil.secrecy.ceremony.post.shelf import KEPT_S, PostShelf
@@ -50,7 +51,7 @@ class MeshPosts:
         self._rate_limits: Buckets[PeerId] = Buckets(SERVED_BYTES_PER_S, SERVED_BYTES_PER_S, READERS_MAX, clock.monotonic_s)
         self._server: asyncio.Server | None = None
         self._commands = TaskSet()
-        mesh.serve(POST, self._serve)
+        mesh.serve(POST, CheckedHandler(self._check, self._serve))
 
     async def listen(self) -> None:
         """Opens the socket for the operator's command. Raises ConfigInvalid."""
@@ -69,11 +70,15 @@ class MeshPosts:
         if deleted := await asyncio.to_thread(clear_abandoned, self._directory, self._clock.now_s()):
             log.info("deleted the %s of a key ceremony that has been silent for %d days", " and ".join(deleted), KEPT_S // 86_400)
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Answers with a piece of a post. A post for other readers gets the same answer as one that does not exist."""
+    async def _check(self, peer: PeerId, payload: bytes) -> AdmittedRequest[PostPiece] | RefusalReply:
+        """Returns a piece of a post. A post for other readers gets the same answer as one that does not exist."""
         question = decode(payload, PostQuestion, max_bytes=QUESTION_MAX_BYTES)
         if (piece := await asyncio.to_thread(self._shelf.piece, question, peer)) is None:
-            return b""
+            return RefusalReply(b"")
+        return AdmittedRequest(peer, piece)
+
+    async def _serve(self, request: AdmittedRequest[PostPiece]) -> bytes:
+        peer, piece = request
         if owed_s := self._rate_limits.spend(peer, len(piece.data)):
             await asyncio.sleep(owed_s)
         return encode(piece)

@@ -12,6 +12,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Clock, PeerId
 from veil.cluster.mesh.addresses import leads_away, parse_place
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
 from veil.host.services.state import DIALS_OUT, ServiceAddress
 from veil.model.store.projection import Projection
@@ -69,7 +70,7 @@ class Reachability:
         self._lookups: dict[PeerId, asyncio.Task[None]] = {}
         self.call: Callable[[PeerId], Awaitable[ServiceAddress | None]] = _no_callback
         """Asks a node that cannot be dialled to wait at a place that this node reaches, and returns its address."""
-        mesh.serve(SERVICE_PORT, self._serve)
+        mesh.serve(SERVICE_PORT, CheckedHandler(any_member, self._serve))
 
     @property
     def closed(self) -> list[str]:
@@ -153,7 +154,7 @@ class Reachability:
         row = self._projection.node(peer)
         return row.info.name if row is not None and row.info is not None else peer_id_text(peer)[-8:]
 
-    async def _serve(self, _: PeerId, payload: bytes) -> bytes:
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
         return encode(ServicePortReply(port=self._port()))
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.placement.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
@@ -40,7 +41,7 @@ class MeshRounds:
         self._view = view
         self._own_rounds = own_rounds
         self._coordinators = coordinators
-        mesh.serve(ROUNDS, self._serve)
+        mesh.serve(ROUNDS, CheckedHandler(self._check, self._serve))
 
     async def rounds(self, namespace: str, workload: str) -> list[Obj]:
         """Returns the workload's rounds, the newest first; none on a node that may not view it.
@@ -65,9 +66,12 @@ class MeshRounds:
             log.info("%s reports nothing about a workload's rounds: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _check(self, peer: PeerId, payload: bytes) -> ObjectId:
         workload_id = ObjectId(decode(payload, RoundsQuestion).object_id)
         self._view.access.check(ROUNDS, peer, namespace_of(workload_id))
+        return workload_id
+
+    async def _serve(self, workload_id: ObjectId) -> bytes:
         return encode(RoundsAnswer(notes=self._own_notes(workload_id)))
 
     def _own_notes(self, workload_id: ObjectId) -> tuple[RoundNote, ...]:

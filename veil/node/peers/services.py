@@ -16,6 +16,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, Obj, PeerId, namespace_of, public_name, rfc3339
 from veil.cluster.mesh.aside import standing_aside
 from veil.cluster.mesh.ports import PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, RefusalReply
 from veil.errors import Forbidden, VeilError
 from veil.host.services.gateway_supervisor import NO_ENTRANCE
 from veil.host.services.pod_addresses import block_at
@@ -140,7 +141,7 @@ class ServiceDirectory:
             store.subscribe(kind, self._on_store_event)
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(namespace_id(name))
-        member.mesh.serve(SERVICES, self._serve)
+        member.mesh.serve(SERVICES, CheckedHandler(self._check, self._serve))
 
     def _on_store_event(self, event: WatchEvent) -> None:
         namespace, name = _full_name(event.object)
@@ -445,10 +446,14 @@ class ServiceDirectory:
         """Returns the StandbyNames of a namespace of which this is a home node."""
         return self._names.standby(namespace)
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check(self, sender: PeerId, payload: bytes) -> AdmittedRequest[ServicesQuestion] | RefusalReply:
         question = decode(payload, ServicesQuestion)
         if not self._may_read(sender, question.namespace):
-            return encoded_patch(None, None)
+            return RefusalReply(encoded_patch(None, None))
+        return AdmittedRequest(sender, question)
+
+    async def _serve(self, request: AdmittedRequest[ServicesQuestion]) -> bytes:
+        sender, question = request
         namespace = question.namespace
         numbers = self._projection.address_blocks()
         blocks = tuple(sorted(numbers[peer] for peer in self._holders.runners_of(namespace) if peer in numbers))

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Sequence
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import NotFound, VeilError
 from veil.host.agent.machine.disk_scans import DiskScans
 from veil.host.agent.machine.use import Used
@@ -42,7 +43,7 @@ class MeshUse:
         self._access = access
         self._meter = measuring
         self._disk = disk
-        mesh.serve(USE, self._serve)
+        mesh.serve(USE, CheckedHandler(self._readable_workloads, self._serve))
 
     def is_own(self, instance: Obj) -> bool:
         """True if the Instance's namespace belongs to this node's operator."""
@@ -80,10 +81,10 @@ class MeshUse:
             log.info("%s does not report the resource use of its instances: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(InstancesUse(instances=tuple(await self._measure(self._readable_workloads(peer, payload)))))
+    async def _serve(self, readable: frozenset[ObjectId]) -> bytes:
+        return encode(InstancesUse(instances=tuple(await self._measure(readable))))
 
-    def _readable_workloads(self, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
+    async def _readable_workloads(self, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
         if self._access.are_siblings(self._identity.peer_id, peer):
             return frozenset(asked)

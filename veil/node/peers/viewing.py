@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from veil.base.identity import peer_id_text
 from veil.base.types import Digest, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, Secret, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler
 from veil.errors import Forbidden, Unavailable, VeilError
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.organisations import is_among, organisations_for
@@ -88,7 +89,7 @@ class Viewing:
         self._hears = hears
         self._on_keys = on_keys
         self._views: dict[NamespaceId, _NamespaceView] = {}
-        mesh.serve(VIEW, self._serve)
+        mesh.serve(VIEW, CheckedHandler(self._check, self._serve))
 
     def shows(self, object_id: ObjectId) -> bool:
         """True if this node shows the workload's replicas as a viewer, from a home node's answer."""
@@ -205,11 +206,15 @@ class Viewing:
 
     # answering
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check(self, sender: PeerId, payload: bytes) -> AdmittedRequest[ViewQuestion]:
         question = decode(payload, ViewQuestion)
         if self._mesh.peer_id not in self._access.homes(question.namespace):
             raise Forbidden("this node is not a home node of the namespace")
         self._access.check(VIEW, sender, question.namespace)
+        return AdmittedRequest(sender, question)
+
+    async def _serve(self, request: AdmittedRequest[ViewQuestion]) -> bytes:
+        sender, question = request
         envelopes = self._workloads(question.namespace)
         page = []
         size_bytes = 0

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Clock, Generation, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
@@ -51,7 +52,7 @@ class MeshFailureDetails:
         self._reports = reports
         self._answered: dict[ReplicaKey, tuple[PeerId, str, float]] = {}
         """For each replica: which node gave the details, for which reason, and until when they are valid."""
-        mesh.serve(WORDS, self._serve)
+        mesh.serve(WORDS, CheckedHandler(self._readable_workloads, self._serve))
 
     async def sync(self) -> None:
         """Asks the winners of failing replicas, with one request to each winner."""
@@ -86,11 +87,11 @@ class MeshFailureDetails:
             return {}
         return {_key(replica): (replica.reason, replica.words) for replica in answer.replicas}
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _readable_workloads(self, peer: PeerId, payload: bytes) -> set[ObjectId]:
         asked = map(ObjectId, decode(payload, WordsQuestion).objects)
-        readable = {
-            workload_id for workload_id in asked if self._access.readable_contents(WORDS, peer, namespace_of(workload_id))
-        }
+        return {workload_id for workload_id in asked if self._access.readable_contents(WORDS, peer, namespace_of(workload_id))}
+
+    async def _serve(self, readable: set[ObjectId]) -> bytes:
         details = [
             ReplicaWords(object_id=key.object_id, generation=key.generation, replica=key.replica, reason=reason, words=words)
             for key, (reason, words) in self._local_details().items()

@@ -17,7 +17,7 @@ from typing import Protocol
 
 from veil.api.extension import ApiExtension
 from veil.api.sources import ApiSources
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
 
@@ -29,10 +29,10 @@ class Capability(Protocol):
         """Returns its loops, each with what wakes it."""
         return ()
 
-    def protocols(self) -> Mapping[str, Handler]:
-        """Returns what it answers other members, by protocol.
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        """Returns what it answers other members, by protocol: each handler with its check.
 
-        Each needs its readers in :data:`veil.secrecy.access.table.REQUESTS`.
+        The node refuses to start unless each has its readers in :data:`veil.secrecy.access.table.REQUESTS`.
         """
         return {}
 

@@ -7,7 +7,7 @@ from functools import partial
 from veil.cluster.chain.later_blocks import LaterBlocks
 from veil.cluster.chain.ports import Finality
 from veil.cluster.members_chain.status import ask_for_block
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.node.conditions.health import Condition
 from veil.node.epochs.budget import limit_by
 from veil.node.epochs.keeper import SHARE_LOST
@@ -41,7 +41,7 @@ class RenewalCapability(Capability):
     def loops(self) -> list[Periodic]:
         return [Periodic("renewal of the keys", self._renewer.sync, SYNC_S, needs_chain=True)]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return {KEY_RENEWAL: self._renewer.serve}
 
     def conditions(self) -> list[Condition]:

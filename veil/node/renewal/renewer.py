@@ -8,6 +8,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from veil.base.types import Digest, PeerId
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
 from veil.model.manifest.bundled import bundled_plan
 from veil.model.wire.codec import digest, encode
@@ -64,6 +65,7 @@ class KeyRenewer:
         self._last_verdict = verdicts.not_due("this node has not read the chain yet")
         self._verdict_since_s = 0.0
         self._next_s = 0.0
+        self.serve = CheckedHandler(any_member, self._answer)
 
     @property
     def verdict(self) -> ConditionVerdict:
@@ -75,7 +77,7 @@ class KeyRenewer:
             else self._last_verdict
         )
 
-    async def serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _answer(self, request: AdmittedRequest[bytes]) -> bytes:
         """Answers with what the last pass found, so that a question causes no work."""
         return encode(RenewalStatus(state="stopped") if self._last_verdict.reason == "RenewalStopped" else self._status)
 

@@ -7,7 +7,7 @@ from functools import partial
 from veil.api.guests import GUEST
 from veil.api.sources import ApiSources
 from veil.base.types import Address
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import Unavailable
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
@@ -47,8 +47,12 @@ class RolesCapability(Capability):
         kinds = (*ROLE_KINDS, *BINDING_KINDS, "Namespace")
         return [Periodic(LOOP, self._sync, SYNC_S, needs_chain=True, woken_by_kinds=kinds)]
 
-    def protocols(self) -> Mapping[str, Handler]:
-        return {ROLES: lambda sender, payload: self._sharing().serve(sender, payload)}
+    def protocols(self) -> Mapping[str, CheckedHandler]:
+        return {
+            ROLES: CheckedHandler(
+                lambda sender, payload: self._sharing().check(sender, payload), lambda request: self._sharing().answer(request)
+            )
+        }
 
     def extend_api(self, sources: ApiSources) -> ApiSources:
         authorizer = Authorizer(self._in_effect, self._organisation.refusal)

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from veil.base.identity import peer_id_text
 from veil.base.types import Clock, PeerId
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, RefusalReply
 from veil.errors import LimitExceeded, VeilError, WireInvalid
 from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode, sha256
@@ -104,11 +105,14 @@ class RoleSharing:
                 log.warning("the roles of %r from %s are ignored: %s", answer.scope.namespace, peer_id_text(peer)[-8:], error)
         return False
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers :data:`ROLES`. Raises WireInvalid."""
+    async def check(self, sender: PeerId, payload: bytes) -> AdmittedRequest[RolesQuestion] | RefusalReply:
+        """Admits :data:`ROLES` from the organisation's other nodes. Raises WireInvalid."""
         if sender not in self._others():
-            return b""  # no fault: a new node can ask before this one has read of it
-        question = decode(payload, RolesQuestion)
+            return RefusalReply(b"")  # no fault: a new node can ask before this one has read of it
+        return AdmittedRequest(sender, decode(payload, RolesQuestion))
+
+    async def answer(self, request: AdmittedRequest[RolesQuestion]) -> bytes:
+        sender, question = request
         scopes = self.book.scopes()
         known = set(question.known)
         if question.has_news and not known <= scopes.keys():

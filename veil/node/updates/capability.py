@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from functools import partial
 
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.model.wire.peers.updates import OBJECT_KEYS
 from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.loop import Periodic
@@ -43,7 +43,7 @@ class UpdatesCapability(Capability):
             Periodic("kept objects", self._updated.sweep, SWEEP_S, needs_chain=True),
         ]
 
-    def protocols(self) -> Mapping[str, Handler]:
+    def protocols(self) -> Mapping[str, CheckedHandler]:
         return self._handlers
 
     async def close(self) -> None:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from veil.base.types import Digest, Obj, ObjectId, PeerId, namespace_of
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import VeilError
 from veil.model.manifest.references import Objects, changeable_references, sealed_generation
 from veil.model.store.envelopes import envelope_of
@@ -51,21 +52,28 @@ class KeyGiver:
         self._clock = node.local.clock
         self._link = link
         self._deposited: dict[ObjectId, _WorkloadDeposits] = {}
+        self.serve = CheckedHandler(self._check, self._answer)
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers an ObjectKeysQuestion; with no keys unless the sender holds a replica that is wanted and has not ended."""
+    async def _check(self, sender: PeerId, payload: bytes) -> tuple[Holder, AnchoredWorkload] | RefusalReply:
+        """Refuses an ObjectKeysQuestion with no keys, unless the sender holds a replica that is wanted and has not ended."""
         report = decode(payload, ObjectKeysQuestion).record.report
         state = self._state
-        keys = ObjectKeys()
+        refusal = RefusalReply(encode(ObjectKeys()))
         if not isinstance(report, Renew) or not state.follower.caught_up:
-            return encode(keys)
+            return refusal
         key = key_of(report.bound.leaf)
         workload = find_workload(state.view, key.object_id)
         if workload is not None and self._peer in state.view.homes(key.object_id) and not workload.has_ended:
             place = state.reports.holders.still_wanted(key.object_id, workload.generation, workload.envelope.replicas).get(key)
             if place is not None and place[0].peer == sender and place[1].phase not in ("Succeeded", "Failed", "Terminating"):
-                with suppress(*_MALFORMED):
-                    keys = await self._keys_for(place[0], workload)
+                return place[0], workload
+        return refusal
+
+    async def _answer(self, request: tuple[Holder, AnchoredWorkload]) -> bytes:
+        holder, workload = request
+        keys = ObjectKeys()
+        with suppress(*_MALFORMED):
+            keys = await self._keys_for(holder, workload)
         return encode(keys)
 
     async def _keys_for(self, holder: Holder, workload: AnchoredWorkload) -> ObjectKeys:

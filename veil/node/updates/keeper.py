@@ -9,7 +9,7 @@ from pathlib import Path
 
 from veil.base.durable import replace_file
 from veil.base.types import ObjectId, PeerId
-from veil.cluster.mesh.ports import Handler
+from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Forbidden, Unavailable
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import KINDS
@@ -30,7 +30,10 @@ class DepositKeeper:
         self._placement = node.replicas.placement
         self._folder = node.local.settings.directory / FOLDER
         self._writing = asyncio.Lock()
-        self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._store_deposit, STANDBY_KEYS: self._answer}
+        self.handlers = {
+            KEYS_DEPOSIT: CheckedHandler(self._check_deposit, self._store_deposit),
+            STANDBY_KEYS: CheckedHandler(self._check_holder, self._answer),
+        }
 
     async def sweep(self) -> None:
         """Forgets the deposits of templates that are gone. The view must be complete."""
@@ -45,7 +48,7 @@ class DepositKeeper:
     def _path(self, workload: AnchoredWorkload) -> Path:
         return self._folder / f"{(workload.object_id + self._state.view.life(workload.object_id)).hex()}-{workload.generation}"
 
-    async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check_deposit(self, sender: PeerId, payload: bytes) -> tuple[AnchoredWorkload, bytes]:
         deposit = decode(payload, KeysDeposit)
         workload = find_workload(self._state.view, ObjectId(deposit.workload))
         if (
@@ -54,6 +57,10 @@ class DepositKeeper:
             or sender not in self._state.view.homes(workload.object_id)
         ):
             raise Forbidden("only a home node leaves keys, and only for a present template")
+        return workload, payload
+
+    async def _store_deposit(self, request: tuple[AnchoredWorkload, bytes]) -> bytes:
+        workload, payload = request
         try:
             async with self._writing:
                 await asyncio.to_thread(replace_file, self._path(workload), payload)
@@ -61,20 +68,23 @@ class DepositKeeper:
             raise Unavailable(f"this node cannot store the keys: {error.strerror}") from error
         return b""
 
-    async def _answer(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check_holder(self, sender: PeerId, payload: bytes) -> AnchoredWorkload | RefusalReply:
         record = decode(payload, ObjectKeysQuestion).record
         view = self._state.view
         if not isinstance(record.report, Renew):
-            return b""
+            return RefusalReply(b"")
         leaf = record.report.bound.leaf
         workload = find_workload(view, ObjectId(leaf.object_id))
         if workload is None or workload.generation != leaf.generation or leaf.replica >= workload.envelope.replicas:
-            return b""
+            return RefusalReply(b"")
         if workload.has_ended:
-            return b""
+            return RefusalReply(b"")
         if alive_among(self._state.mesh, view.homes(workload.object_id)) or not self._placement.hears_no_rival(leaf):
-            return b""
+            return RefusalReply(b"")
+        return workload if self._placement.admit(sender, record) else RefusalReply(b"")
+
+    async def _answer(self, workload: AnchoredWorkload) -> bytes:
         try:
-            return self._path(workload).read_bytes() if self._placement.admit(sender, record) else b""
+            return self._path(workload).read_bytes()
         except FileNotFoundError:
             return b""

@@ -2,12 +2,14 @@
 
 READERS has each kind of content, and which parties read it. The other tables say which content the answer to each question
 reveals: a request of another node, a path of the API, a kind of object and its subresources. What is in none of them is refused.
+A node's mesh gets MESH_REQUESTS, and serves no other request (:mod:`veil.cluster.mesh.serving`).
 """
 
 from collections.abc import Collection, Mapping
 from enum import StrEnum
 
 from veil.base.types import Obj
+from veil.cluster.mesh.serving import RequestTable
 
 
 class Party(StrEnum):
@@ -163,6 +165,32 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "words/1": (Content.LOGS,),
     "view/1": (Content.SEALED, Content.PLACES, Content.STATUSES),
 }
+
+_SIGNED = (
+    "channel-certified/1",
+    "channel-receipt/1",
+    "holders/1",
+    "pending/1",
+    "pending/2",
+    "renewals/2",
+    "round/1",
+    "round/2",
+    "status/1",
+)
+"""The authority of these requests is a signed message or a signed proof, which placement's roles or the channel judge."""
+
+_HINTS = ("probe/1", "soon/1")
+"""Every member may send these: they only make a node do sooner what it does anyway."""
+
+
+def _is_for_any_member(request: str) -> bool:
+    """True if every member may read the whole answer. A request that is only TAKEN changes something, so it must be a hint."""
+    if REQUESTS[request] == TAKEN:
+        return request in _HINTS
+    return all(READERS[content][Party.MEMBER] is Extent.ALL for content in REQUESTS[request])
+
+
+MESH_REQUESTS = RequestTable(protocols=REQUESTS, for_any_member=frozenset(filter(_is_for_any_member, REQUESTS)), signed=_SIGNED)
 
 
 # what accounts ask of the API

@@ -12,6 +12,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Clock, ObjectId, PeerId, SystemClock
 from veil.cluster.chain.ports import Chain
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
 
 SOON = "soon/1"
@@ -45,7 +46,7 @@ class Announcing:
         self._tasks = TaskSet()
         self._queued: set[PeerId] = set()
         """The members for which an announcement of a block is queued but not sent yet."""
-        mesh.serve(SOON, self._serve)
+        mesh.serve(SOON, CheckedHandler(any_member, self._serve))
 
     def announce_write(self, object_id: ObjectId) -> None:
         """Announces that object ``object_id`` is about to change. Returns at once."""
@@ -83,6 +84,6 @@ class Announcing:
         except VeilError:
             return  # it sees the block a little later
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        self._chain.expect(f"{peer_id_text(peer)} is about to write")
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
+        self._chain.expect(f"{peer_id_text(request.sender)} is about to write")
         return b""

@@ -10,6 +10,7 @@ from tenacity import AsyncRetrying, retry_if_exception, wait_random_exponential
 
 from veil.base.types import Digest, PeerId, Random
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import CopyRefused, MeshUnavailable, NotFound, Unavailable, Untrusted
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.kept import KEPT_MAX, KeptContents
@@ -39,7 +40,7 @@ class Copies:
         self._holders: dict[Digest, set[PeerId]] = {}
         self._here: set[Digest] = set()
         """The contents that were seen here since the node started."""
-        mesh.serve(KEPT_PROTOCOL, self._serve)
+        mesh.serve(KEPT_PROTOCOL, CheckedHandler(any_member, self._serve))
 
     def receivers(self, homes: Collection[PeerId]) -> list[PeerId]:
         """Returns the other living members: home nodes first, the rest in random order.
@@ -106,8 +107,8 @@ class Copies:
         for digest in answer.digests:
             self._holders.setdefault(Digest(digest), set()).add(peer)
 
-    async def _serve(self, _: PeerId, payload: bytes) -> bytes:
-        digests = decode(payload, KeptContents).digests
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
+        digests = decode(request.body, KeptContents).digests
         return encode(KeptContents(digests=tuple([digest for digest in digests if await self._mesh.has(Digest(digest))])))
 
     def under_replicated(self, digests: Collection[Digest]) -> set[Digest]:

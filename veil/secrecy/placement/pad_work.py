@@ -20,8 +20,9 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from veil.base.processes.memory import give_back
-from veil.base.types import Digest, Epoch, PeerId
+from veil.base.types import Digest, Epoch
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import FheUnavailable, VeilError
 from veil.model.wire.codec import Message, decode, encode
 from veil.model.wire.placement.pads import PadsAnswer, PadsQuestion, PadsVouched
@@ -50,6 +51,7 @@ class PadWork:
         self._local = core.local
         self._perform = perform
         self._cpu_lock = asyncio.Lock()
+        self.serve = CheckedHandler(any_member, self._answer)
 
     async def do(self, effect: MakePads | AskPads | CheckPads | DropContent) -> None:
         match effect:
@@ -76,9 +78,9 @@ class PadWork:
     def sign(self, message: Message) -> Signed:
         return self._local.sign(message)
 
-    async def serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _answer(self, request: AdmittedRequest[bytes]) -> bytes:
         """Tells another node whether its batch is held here."""
-        answer, effects = self._core.held_pads.on_question(peer, decode(payload, PadsQuestion))
+        answer, effects = self._core.held_pads.on_question(request.sender, decode(request.body, PadsQuestion))
         self._perform(effects)
         return encode(answer)
 

@@ -18,13 +18,14 @@ from veil.base.types import Clock, ClusterId, Digest, Figures, NamespaceId, Obje
 from veil.cluster.chain.ports import Chain
 from veil.cluster.mesh.holders import get_from
 from veil.cluster.mesh.ports import RATE_MIN_BYTES_PER_S, Mesh, PeerState
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member, signature_judged_later
 from veil.errors import Conflict, NotYet, VeilError
 from veil.model.store.journal import Binding
 from veil.model.store.transcripts import Transcripts
 from veil.model.wire.codec import decode, decode_one_of, encode
 from veil.model.wire.peers.status import HeldRecords, StatusDetails, StatusRecord
 from veil.model.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
-from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
+from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion, ShardEnd
 from veil.model.wire.placement.rounds import AnyBound, InstanceStatus, Leaf, MessageBundle
 from veil.model.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.model.wire.signed import Signed
@@ -182,14 +183,14 @@ class PlacementService:
 
     async def start(self) -> None:
         """Begins to answer and to act. The mesh has been started."""
-        self._mesh.serve(ROUND, partial(self._serve_one, ROUND))
+        self._mesh.serve(ROUND, CheckedHandler(signature_judged_later, partial(self._serve_one, ROUND)))
         self._statuses.start()
-        self._mesh.serve(PENDING, partial(self._serve_one, PENDING))
-        self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
-        self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
-        self._mesh.serve(HOLDINGS, self._serve_holdings)
-        self._mesh.serve(HOLDERS, self._serve_holder)
-        self._mesh.serve(PROBE, self._serve_probe)
+        self._mesh.serve(PENDING, CheckedHandler(signature_judged_later, partial(self._serve_one, PENDING)))
+        self._mesh.serve(ROUND_BUNDLE, CheckedHandler(signature_judged_later, partial(self._serve_bundle, ROUND)))
+        self._mesh.serve(PENDING_BUNDLE, CheckedHandler(signature_judged_later, partial(self._serve_bundle, PENDING)))
+        self._mesh.serve(HOLDINGS, CheckedHandler(self._check_holdings, self._serve_holdings))
+        self._mesh.serve(HOLDERS, CheckedHandler(signature_judged_later, self._serve_holder))
+        self._mesh.serve(PROBE, CheckedHandler(any_member, self._serve_probe))
         self._mesh.serve(PADS, self._pad_work.serve)
         self._unsubscribe = self._local.view.subscribe(self._view_changed)
         self._tasks.start(self._run_ticks())
@@ -459,27 +460,30 @@ class PlacementService:
     def _receive_own(self, protocol: str, messages: Sequence[Signed]) -> None:
         self._receive(protocol, self._local.peer, [encode(signed) for signed in messages])
 
-    async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        self._receive(protocol, peer, [payload])
+    async def _serve_one(self, protocol: str, request: AdmittedRequest[bytes]) -> bytes:
+        self._receive(protocol, request.sender, [request.body])
         return b""
 
-    async def _serve_bundle(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        self._receive(protocol, peer, [encode(signed) for signed in decode(payload, MessageBundle).messages])
+    async def _serve_bundle(self, protocol: str, request: AdmittedRequest[bytes]) -> bytes:
+        self._receive(protocol, request.sender, [encode(signed) for signed in decode(request.body, MessageBundle).messages])
         return b""
 
-    async def _serve_holdings(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(self._core.holdings.answer_roll_call(peer, decode(payload, HoldingsQuestion).shards))
+    async def _check_holdings(self, peer: PeerId, payload: bytes) -> AdmittedRequest[list[ShardEnd]]:
+        return AdmittedRequest(peer, self._core.holdings.coordinated_by(peer, decode(payload, HoldingsQuestion).shards))
 
-    async def _serve_holder(self, peer: PeerId, payload: bytes) -> bytes:
-        holding = decode_one_of(payload, Holding, EndorsedHolding)
-        answer, effects = self._core.on_holding(peer, holding)
+    async def _serve_holdings(self, request: AdmittedRequest[list[ShardEnd]]) -> bytes:
+        return encode(self._core.holdings.answer_roll_call(request.sender, request.body))
+
+    async def _serve_holder(self, request: AdmittedRequest[bytes]) -> bytes:
+        holding = decode_one_of(request.body, Holding, EndorsedHolding)
+        answer, effects = self._core.on_holding(request.sender, holding)
         self._perform(effects)
         if holding.added and self._core.holders.waits_for_chain:
             self._chain.expect("a winner waits for its endorsement")
         return encode(answer)
 
-    async def _serve_probe(self, peer: PeerId, payload: bytes) -> bytes:
-        self._core.holdings.announcements.on_probe(peer)
+    async def _serve_probe(self, request: AdmittedRequest[bytes]) -> bytes:
+        self._core.holdings.announcements.on_probe(request.sender)
         self._woken.set()
         return b""
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
+from tests.doubles.mesh.serving import unchecked
 from tests.doubles.ports import free_port
 from tests.integration.chain.organisations.founded import Founded, founded_on
 from tests.unit.node.founding.lines import CHARTER
@@ -65,8 +66,8 @@ async def test_it_reads_and_writes_through_the_seats_and_follows_their_change(de
         for seat in seats[:2]:
             network.mesh(seat).serve(TIP_PROTOCOL, answers.serve_tip)
             network.mesh(seat).serve(CALLS_PROTOCOL, answers.serve_calls)
-        network.mesh(seats[2]).serve(TIP_PROTOCOL, _claim_a_later_block)
-        network.mesh(seats[2]).serve(CALLS_PROTOCOL, _hide_everything)
+        network.mesh(seats[2]).serve(TIP_PROTOCOL, unchecked(_claim_a_later_block))
+        network.mesh(seats[2]).serve(CALLS_PROTOCOL, unchecked(_hide_everything))
 
         url = f"http://127.0.0.1:{free_port()}"
         chain = RegistryChain(url, alpha.chain.registry, kiosk.signer, deploy_block=alpha.chain.deploy_block)

@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.cluster.channel.world import WEB, Node, World, cluster, envelope
 from veil.base.types import Digest
 from veil.cluster.channel.anchoring import LOOKED_AT_MAX, leaf_of
@@ -43,7 +44,7 @@ async def missed_an_anchor(world: World) -> Node:
     assert len(world.contract.anchors) == 1
     world.back(reader)
     for liar in world.nodes[:2]:
-        liar.mesh.serve(LEDGER, AsyncMock(return_value=encode(LedgerAnswer(head=None))))
+        liar.mesh.serve(LEDGER, unchecked(AsyncMock(return_value=encode(LedgerAnswer(head=None)))))
     assert reader.replicas() == 2
     return reader
 
@@ -110,7 +111,7 @@ async def test_junk_costs_a_reader_a_bounded_number_of_requests(tmp_path: Path, 
             invented = [replace(end, namespace=bytes([ahead, index] * 8)) for index in range(50)]
             await anchor_heads(world, replace(end, number=end.number + ahead), *invented)
         asked, fetched = AsyncMock(return_value=encode(LedgerAnswer(head=None))), AsyncMock(wraps=reader.mesh.get)
-        world.nodes[0].mesh.serve(LEDGER, asked)
+        world.nodes[0].mesh.serve(LEDGER, unchecked(asked))
         monkeypatch.setattr(reader.mesh, "get", fetched)
         for _ in range(2):
             await reader.channel.anchoring.sync()

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.cluster.channel.standby.founders import STANDBY, founded
 from tests.unit.cluster.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
 from veil.cluster.chain.records import Right
@@ -111,7 +112,7 @@ async def test_a_writer_completes_no_update_that_its_home_node_has_made_up(tmp_p
                 return encode(ReceiptAnswer(receipt=attested.receipts[0]))
             return encode(ReceiptAnswer(reason=Reasons.TAKEN, instead=attested))
 
-        home.mesh.serve(RECEIPT, AsyncMock(side_effect=answer))
+        home.mesh.serve(RECEIPT, unchecked(AsyncMock(side_effect=answer)))
         await owner.apply(API, envelope("api"))
         await world.settle()
         assert (owner.replicas(WEB), owner.replicas(API)) == (None, 1)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
+from tests.doubles.mesh.serving import unchecked
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.types import PeerId
 from veil.cluster.light_client.calls import (
@@ -64,8 +65,8 @@ async def scene() -> AsyncIterator[Scene]:
         network.mesh(peer).allow(dict.fromkeys((SMALL, *SEATS), ()))
         await network.mesh(peer).start()
     for peer, seat in zip(SEATS, seats, strict=True):
-        network.mesh(peer).serve(TIP_PROTOCOL, seat.serve_tip)
-        network.mesh(peer).serve(CALLS_PROTOCOL, seat.serve_calls)
+        network.mesh(peer).serve(TIP_PROTOCOL, unchecked(seat.serve_tip))
+        network.mesh(peer).serve(CALLS_PROTOCOL, unchecked(seat.serve_calls))
     majority = SeatMajority(network.mesh(SMALL), SEATS, lambda block: None)
     following = asyncio.create_task(majority.follow())
     yield Scene(network, seats, majority)

@@ -12,11 +12,12 @@ from veil.cluster.mesh.blobs import BlobStore
 from veil.cluster.mesh.client import READ_AT_ONCE_MAX_BYTES, LibP2PMesh
 from veil.cluster.mesh.control import Serve
 from veil.cluster.mesh.messages import DEADLINE_MAX_S
+from veil.secrecy.access.table import MESH_REQUESTS
 
 
 @pytest.mark.parametrize(("size_bytes", "on_the_loop"), [(READ_AT_ONCE_MAX_BYTES, True), (READ_AT_ONCE_MAX_BYTES + 1, False)])
 async def test_only_a_large_content_is_read_in_a_thread(tmp_path, monkeypatch, size_bytes, on_the_loop):
-    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path)
+    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=tmp_path)
     digest, read, threads = await mesh.put(bytes(size_bytes)), BlobStore.read, []
 
     def noted(store, digest):
@@ -30,7 +31,10 @@ async def test_only_a_large_content_is_read_in_a_thread(tmp_path, monkeypatch, s
 
 @pytest.mark.looptime
 async def test_a_peer_cannot_name_an_endless_deadline(tmp_path, monkeypatch):
-    mesh, loop = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path), asyncio.get_running_loop()
+    mesh, loop = (
+        LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=tmp_path),
+        asyncio.get_running_loop(),
+    )
     monkeypatch.setattr(mesh, "_child", Mock(drain=AsyncMock()))
     monkeypatch.setattr(mesh, "_answer", lambda *asked: asyncio.sleep(2 * DEADLINE_MAX_S, ("ok", b"")))
     began_s = loop.time()

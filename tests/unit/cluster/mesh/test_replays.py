@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from veil.base.identity import Identity
 from veil.base.types import ClusterId
 from veil.cluster.mesh import client
@@ -12,6 +13,7 @@ from veil.errors import SignatureInvalid, Untrusted
 from veil.model.wire.codec import encode
 from veil.model.wire.placement.rounds import Telemetry
 from veil.model.wire.signed import sign
+from veil.secrecy.access.table import MESH_REQUESTS
 from veil.secrecy.placement.messages import open_any
 
 CLUSTER = ClusterId(b"c" * 32)
@@ -28,9 +30,9 @@ class Receiver:
     """The member: what its handler was given, by whom."""
 
     def __init__(self, tmp_path) -> None:
-        self.mesh = LibP2PMesh(MEMBER, CLUSTER, blobs=tmp_path)
+        self.mesh = LibP2PMesh(MEMBER, CLUSTER, requests=MESH_REQUESTS, blobs=tmp_path)
         self.taken: list[tuple[bytes, Telemetry]] = []
-        self.mesh.serve(PROTOCOL, self.take)
+        self.mesh.serve(PROTOCOL, unchecked(self.take))
 
     async def take(self, sender: bytes, payload: bytes) -> bytes:
         message, _ = open_any(sender, payload, CLUSTER)
@@ -73,7 +75,7 @@ async def test_bytes_recorded_on_the_wire_are_of_no_use_on_another_connection(tm
         seen.append(payload)
         return b""
 
-    receiver.mesh.serve(PROTOCOL, take)
+    receiver.mesh.serve(PROTOCOL, unchecked(take))
     await receiver.give(ATTACKER, sealed_by(CANDIDATE))
     assert seen == [TELEMETRY]
 
@@ -93,6 +95,6 @@ async def test_who_was_given_telemetry_cannot_pass_it_off_as_its_own(tmp_path, d
         receiver.taken.append((sender, message))
         return b""
 
-    receiver.mesh.serve(PROTOCOL, believes_the_signature_alone)
+    receiver.mesh.serve(PROTOCOL, unchecked(believes_the_signature_alone))
     await receiver.give(ATTACKER, sealed_by(ATTACKER))
     assert [sender for sender, _ in receiver.taken] == [ATTACKER.peer_id]

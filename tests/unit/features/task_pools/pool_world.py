@@ -20,6 +20,7 @@ from veil.api.targets import Options, RequestTarget
 from veil.base.identity import peer_id_text
 from veil.base.types import Generation, LogOptions, Obj, PeerId, ReplicaKey
 from veil.client.requests import MERGE
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import MeshUnavailable
 from veil.features.task_pools.desk import TaskDesk
 from veil.features.task_pools.scheduler import TaskHome, TaskScheduler
@@ -96,6 +97,7 @@ class SlotHost:
         )
         self.slots: Slots = Slots(node, self.agent)
         self.desk = TaskDesk(self.slots, self.world.random, lambda _, data: self.world.tasks.links.serve_news(self.peer, data))
+        self.serve = CheckedHandler(self.desk.check, self.desk.answer)
         await self.agent.start()
         self.slots.set_desired(self.held)
 
@@ -166,7 +168,7 @@ class PoolWorld:
         if self.hosts[peer].is_cut_off:
             raise MeshUnavailable("no route")
         self.questions.append(question)
-        answer = await self.hosts[peer].desk.serve(HOME, question)
+        answer = await self.hosts[peer].serve(HOME, question)
         self.after_answer()
         await asyncio.sleep(0.01)
         return answer

@@ -97,7 +97,7 @@ async def test_a_late_question_starts_nothing_again(world: PoolWorld) -> None:
     await world.until("Succeeded")
     await world.delete(BARE_POD, "a")
     await eventually(lambda: not host.slots.records)
-    await host.desk.serve(HOME, next(one for one in world.questions if decode(one, TasksQuestion).start))
+    await host.serve(HOME, next(one for one in world.questions if decode(one, TasksQuestion).start))
     await asyncio.sleep(1)
     assert world.starts == 1
 

@@ -74,9 +74,9 @@ async def test_another_member_neither_starts_nor_sees_nor_drops_a_task(world: Po
     own, theirs, stranger = order(host, 1, pod_spec("serve")), order(host, 2, pod_spec()), PeerId(bytes(32))
     host.slots.admit(HOME, own)
     await eventually(lambda: world.starts)
-    turn = decode(await host.desk.serve(stranger, encode(TasksQuestion())), TasksAnswer).turn
+    turn = decode(await host.serve(stranger, encode(TasksQuestion())), TasksAnswer).turn
     question = TasksQuestion(turn=turn, start=(theirs,), drop=(own.ticket,), expected=(own.ticket,))
-    answer = decode(await host.desk.serve(stranger, encode(question)), TasksAnswer)
+    answer = decode(await host.serve(stranger, encode(question)), TasksAnswer)
     assert (answer.unknown, answer.reports, len(host.slots.records)) == ((own.ticket, theirs.ticket), (), 1)
     world.homes.clear()
     await host.desk.tend()
@@ -88,8 +88,8 @@ async def test_unfetched_ends_are_limited(world: PoolWorld, host: SlotHost, monk
     monkeypatch.setattr(desk, "UNHEARD_MAX", 2)
     monkeypatch.setattr(desk, "UNHEARD_KEPT_S", 0)
     for number in range(3):
-        turn = decode(await host.desk.serve(HOME, encode(TasksQuestion())), TasksAnswer).turn
-        await host.desk.serve(HOME, encode(TasksQuestion(turn=turn, start=(order(host, number, pod_spec()),))))
+        turn = decode(await host.serve(HOME, encode(TasksQuestion())), TasksAnswer).turn
+        await host.serve(HOME, encode(TasksQuestion(turn=turn, start=(order(host, number, pod_spec()),))))
         await asyncio.sleep(1)
     await host.desk.tend()
     assert len(host.slots.records) == 2

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from veil.features.usage import statements
 from veil.features.usage.capability import UsageCapability
 from veil.features.usage.messages import STATEMENT, StatementLine, StatementQuestion, UsageStatement
@@ -158,7 +159,7 @@ async def test_a_lying_lender_gets_no_more_than_the_namespace_asked_for(world):
             asked = decode(payload, StatementQuestion)
             return encode(UsageStatement(tuple(lines(asked.since_ms, asked.until_ms)), asked.until_ms + later_ms))
 
-        liar.mesh.serve(STATEMENT, serve)
+        liar.mesh.serve(STATEMENT, unchecked(serve))
 
     def line(since_ms, until_ms, cores=1e20, namespace=lab):
         return StatementLine(namespace, since_ms, until_ms, Amounts(cpu=cores, gpu=5).pack())

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.doubles.mesh.network import FakeNetwork
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.epochs.published import others, published
 from tests.unit.node.world import World
 from veil.base.identity import Identity
@@ -181,7 +182,7 @@ async def test_consents_to_another_epoch_or_cluster_and_forged_ones_do_not_count
     async def answer(peer: PeerId, payload: bytes) -> bytes:
         return encode(ConsentsAnswer(consents=false))
 
-    cluster.meshes["x"].serve(EPOCH_CONSENTS, answer)
+    cluster.meshes["x"].serve(EPOCH_CONSENTS, unchecked(answer))
     assert await cluster.admitting(row) == ""
     cluster.consent("b", row)
     assert "d" in await cluster.admitting(row), "and they do not keep the true one out"

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
 from tests.doubles.holders import admitted
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.peers.names_scene import READY, SPACE, Scene
 from tests.unit.node.world import HELLO, World
 from tests.unit.secrecy.access.whole_node import bound
@@ -209,7 +210,7 @@ async def test_one_member_reads_no_name_and_invents_no_holder(scene):
         invented = replace(answer.replicas[0], peer=scene.world.other.peer_id)
         return encode(replace(answer, replicas=(*answer.replicas, invented, invented)))
 
-    city.mesh.serve(STANDBY_NAMES, lie)
+    city.mesh.serve(STANDBY_NAMES, unchecked(lie))
     await scene.turns(1)
     assert set(lab.lookups().space(SPACE).holders) == {lab.peer, city.peer}
     with pytest.raises(Forbidden):

@@ -14,6 +14,7 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec.structs import replace
 
 from tests.doubles.api import FakeWriter, verbs_of
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.features.task_pools.pool_world import USER, pod_spec, target
 from tests.unit.node.world import HELLO
 from tests.unit.secrecy.access.whole_node import OWNER, SPACE, Whole, bound
@@ -85,8 +86,8 @@ class AmongLiars(Whole):
         await self.node.writers.membership.sync()
         for machine in self.machines[1:]:
             machine.mesh.allow({HOME.peer_id: ()})
-            machine.mesh.serve(TASKS, _accept_tasks)
-            machine.mesh.serve("round/1", AsyncMock(return_value=b""))
+            machine.mesh.serve(TASKS, unchecked(_accept_tasks))
+            machine.mesh.serve("round/1", unchecked(AsyncMock(return_value=b"")))
             await machine.mesh.start()
 
     def _register(self, number, account):

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from msgspec import structs
 
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.features.task_pools.pool_world import pod_spec
 from tests.unit.node.lying.among_liars import DATABASE, HOME, HOST, RUNNING
 from veil.api.kinds import SECRET, WORKLOAD
@@ -92,7 +93,7 @@ async def test_two_members_stand_in_for_a_dead_home_node_and_only_to_the_holder(
     keys = await rotate(world, b"new", 2)
     for machine in (world.member, liar):
         see(world, machine, PeerState.ALIVE)
-        machine.mesh.serve(KEYS_DEPOSIT, taken)
+        machine.mesh.serve(KEYS_DEPOSIT, unchecked(taken))
     await world.capability(UpdatesCapability)._giver.sync_deposits()
     second, third = (decode(call.args[1], KeysDeposit) for call in taken.call_args_list)
     spoilt = structs.replace(third, share=third.share[::-1])
@@ -128,7 +129,7 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     assert seen() == (["old"], False)
     new = await rotate(world, b"okapi-new", 3)
     world.world.homes(world.host.peer)
-    world.host.mesh.serve(OBJECT_KEYS, answer)
+    world.host.mesh.serve(OBJECT_KEYS, unchecked(answer))
     see(world, world.host, PeerState.ALIVE)
     assert seen() == (["old"], True)
     await fetch(ObjectKeys((*old.keys, (new.keys[0][0], old.keys[0][1]))))

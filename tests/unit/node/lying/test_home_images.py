@@ -6,6 +6,7 @@ import random
 import pytest
 
 from tests.doubles.image_archives import layer_with, write_archive
+from tests.doubles.mesh.serving import unchecked
 from tests.seeds import SEED
 from tests.unit.node.lying.among_liars import DATABASE, HOME, LIAR
 from veil.base.settings.groups import KubernetesSettings
@@ -118,7 +119,7 @@ async def test_pieces_fit_the_line_and_go_on_after_a_break(world, bytes_per_s):
         await asyncio.sleep(question.count / bytes_per_s)
         return encode(ImagePiece("given", blob[question.offset : question.offset + question.count]))
 
-    world.world.mesh.serve(IMAGE_PIECE, serve)
+    world.world.mesh.serve(IMAGE_PIECE, unchecked(serve))
     source = source_at(world, world.host, sha256(b"another"))
     assert await source.document(Descriptor("", sha256(blob), len(blob))) == blob
     assert asked[4].offset == asked[3].offset > 0

@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.doubles.api import FakeWriter, verbs_of
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.features.task_pools.pool_world import USER
 from tests.unit.node.lying.among_liars import HOME, RUNNING
 from tests.unit.node.world import HELLO
@@ -113,7 +114,7 @@ def let_others_run(world, version):
 @pytest.mark.parametrize(("version", "at_first"), [("0.8.0", "Moving"), ("0.9.0", "Waiting")])
 async def test_without_a_verdict_a_drain_goes_on_unless_there_is_a_budget(world, version, at_first):
     let_others_run(world, version)
-    world.host.mesh.serve(MOVE_TURNS, AsyncMock(return_value=b"nonsense"))
+    world.host.mesh.serve(MOVE_TURNS, unchecked(AsyncMock(return_value=b"nonsense")))
     assert await state_after_asking(world) == at_first
     await asyncio.sleep(UNJUDGED_MAX_S)
     assert await state_after_asking(world) == "Moving"
@@ -126,7 +127,7 @@ async def test_a_coordinator_cannot_override_a_budget_and_judges_for_a_dead_home
     let_others_run(world, "0.9.0")
     world.world.mesh.see(world.host.peer, PeerState.DEAD)
     for machine in world.machines[1:]:
-        machine.mesh.serve(MOVE_TURNS, AsyncMock(return_value=encode(TurnsAnswer(("Granted",)))))
+        machine.mesh.serve(MOVE_TURNS, unchecked(AsyncMock(return_value=encode(TurnsAnswer(("Granted",))))))
     assert await state_after_asking(world) == "BudgetUnknown"
     world.node.replicas.draining.under_notice = frozenset({ReplicaKey(HELLO, 1, 2)})
     assert await state_after_asking(world) == "Moving"

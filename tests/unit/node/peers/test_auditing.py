@@ -227,7 +227,7 @@ async def test_only_the_committee_and_home_nodes_are_told(scene: Scene) -> None:
 
 async def test_the_answer_to_a_stranger_is_forbidden_and_to_an_unknown_leaf_not_found(scene: Scene) -> None:
     async with scene:
-        serve = scene.audits[scene.coordinator.number]._serve
+        serve = scene.coordinator.mesh._handlers[AUDIT]
         with pytest.raises(Forbidden):
             await serve(PeerId(bytes(32)), encode(AuditQuestion(leaf=scene.leaf)))
         with pytest.raises(NotFound):

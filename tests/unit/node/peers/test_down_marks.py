@@ -14,6 +14,7 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain, fake_signature
 from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeNetwork
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.world import SeededRandom
 from veil.base.identity import Identity
 from veil.base.types import Address, PeerId, Secret
@@ -218,7 +219,7 @@ async def test_nobody_signs_for_a_node_that_it_saw_alive(careless: bool) -> None
                 signature = await member.chain.sign_mark_down(PeerId(asked.peer), asked.incarnation)
                 return encode(MarkDownAnswer(signature=signature, reason=""))
 
-            member.mesh.serve(MARK_DOWN, sign)
+            member.mesh.serve(MARK_DOWN, unchecked(sign))
 
         for member in scene.members[2:4] if careless else ():
             sign_anything(member)
@@ -278,7 +279,7 @@ async def test_signatures_that_are_not_an_operators_own_are_left_out(kind: str) 
 
         for liar in liars:
             await liar.stop()
-            liar.mesh.serve(MARK_DOWN, lie)
+            liar.mesh.serve(MARK_DOWN, unchecked(lie))
         await scene.kill(lost)
         await asyncio.sleep(6 * LEASE_S)
         assert scene.marks() == []

@@ -205,11 +205,11 @@ async def test_no_more_sessions_begin_than_there_are_places(speaking: Speaking) 
 
     speaking.there.open_exec = slowly  # type: ignore[method-assign]
     home = speaking.world.identity.peer_id
-    asked = [speaking.winner._serve_open(home, question(number.to_bytes(16))) for number in range(SESSIONS_MAX + 5)]
+    asked = [speaking.winner._mesh._handlers[OPEN](home, question(number.to_bytes(16))) for number in range(SESSIONS_MAX + 5)]
     answers = asyncio.gather(*asked, return_exceptions=True)
     await asyncio.sleep(1)
     begin.set()
-    assert sum(isinstance(answer, ExecOutput) for answer in await answers) == SESSIONS_MAX == len(speaking.there.opened)
+    assert (await answers).count(encode(ExecOutput())) == SESSIONS_MAX == len(speaking.there.opened)
 
 
 async def test_sessions_are_bounded_and_nobody_elses(speaking: Speaking) -> None:

@@ -17,7 +17,7 @@ from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import NodeInfo
 from veil.model.wire.objects import KINDS, object_id
 from veil.model.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen
-from veil.node.peers.logs import NEXT, READER_IDLE_S, READERS_MAX, MeshLogs
+from veil.node.peers.logs import NEXT, OPEN, READER_IDLE_S, READERS_MAX, MeshLogs
 
 pytestmark = pytest.mark.looptime
 
@@ -58,6 +58,10 @@ class Reading:
     def logs_of(self, identity: Identity, said: Said) -> MeshLogs:
         mesh = self.world.network.mesh(identity.peer_id)
         return MeshLogs(identity=identity, mesh=mesh, sessions=said, access=self.world.view.access, random=SeededRandom())  # type: ignore[arg-type]
+
+    async def serve(self, protocol: str, sender: PeerId, payload: bytes) -> bytes:
+        """Returns the winner's answer, or raises its own error, which the mesh would hide."""
+        return await self.world.network.mesh(self.world.other.peer_id)._handlers[protocol](sender, payload)
 
     def instance(self, peer: PeerId | None) -> Obj:
         return {
@@ -118,7 +122,7 @@ async def test_who_is_no_home_node_is_refused_by_itself_and_by_the_winner(readin
     with pytest.raises(Forbidden):
         await reading.read(logs, peer=reading.world.other.peer_id)
     with pytest.raises(Forbidden):
-        await reading.winner._serve_open(stranger.peer_id, question())
+        await reading.serve(OPEN, stranger.peer_id, question())
     assert reading.said.asked == []
 
 
@@ -136,28 +140,28 @@ async def test_a_node_whose_operator_may_view_the_namespace_reads_too(reading: R
     world.write(lambda writer: writer.put_rights(HELLO[:16], OPERATOR, account, Right.VIEW))
     with pytest.raises(MeshUnavailable):  # it may ask; its mesh is not started here
         await reading.read(logs, peer=world.other.peer_id)
-    assert decode(await reading.winner._serve_open(viewer.peer_id, question(follow=False)), LogChunk).data == b"one\n"
+    assert decode(await reading.serve(OPEN, viewer.peer_id, question(follow=False)), LogChunk).data == b"one\n"
     world.write(lambda writer: writer.put_rights(HELLO[:16], OPERATOR, account, Right.NONE))
     team = role_id("TEAM")
     world.write(lambda writer: writer.put_role(team, account, held=True))
     with pytest.raises(Forbidden):
-        await reading.winner._serve_open(viewer.peer_id, question(b"m" * 16))
+        await reading.serve(OPEN, viewer.peer_id, question(b"m" * 16))
     space = world.projection.object(KINDS["Namespace"], object_id("default", ""))
     assert space is not None
     world.write(lambda writer: writer.put_owner_role(role_address(team), team))
     world.write(lambda writer: writer.put_object(replace(space, owner=role_address(team))))
-    await reading.winner._serve_open(viewer.peer_id, question(b"m" * 16))
+    await reading.serve(OPEN, viewer.peer_id, question(b"m" * 16))
     world.write(lambda writer: writer.put_node(replace(row, proven=False)))
     with pytest.raises(Forbidden):
-        await reading.winner._serve_open(viewer.peer_id, question())
+        await reading.serve(OPEN, viewer.peer_id, question())
 
 
 async def test_nobody_goes_on_with_the_reading_of_another(reading: Reading) -> None:
-    await reading.winner._serve_open(reading.world.identity.peer_id, question())
+    await reading.serve(OPEN, reading.world.identity.peer_id, question())
     with pytest.raises(NotFound):
-        await reading.winner._serve_next(Identity.generate().peer_id, encode(LogNext(reader=b"n" * 16)))
+        await reading.serve(NEXT, Identity.generate().peer_id, encode(LogNext(reader=b"n" * 16)))
     with pytest.raises(AlreadyExists):
-        await reading.winner._serve_open(reading.world.identity.peer_id, question())
+        await reading.serve(OPEN, reading.world.identity.peer_id, question())
 
 
 async def test_following_goes_on_until_the_log_ends(reading: Reading) -> None:
@@ -178,7 +182,7 @@ async def test_large_pieces_are_cut(reading: Reading) -> None:
 async def test_a_reading_that_nobody_goes_on_with_is_forgotten_by_itself(reading: Reading) -> None:
     reading.said.pieces = [b"x"] * 50
     peer = reading.world.identity.peer_id
-    await reading.winner._serve_open(peer, question())
+    await reading.serve(OPEN, peer, question())
     await asyncio.sleep(READER_IDLE_S - 1)
     assert reading.said.open == 1
     await asyncio.sleep(2)
@@ -189,7 +193,7 @@ async def test_a_reading_that_nobody_goes_on_with_is_forgotten_by_itself(reading
 
 async def test_a_node_ends_while_readers_have_left_much_unread(reading: Reading) -> None:
     reading.said.pieces = [b"x"] * 50
-    await reading.winner._serve_open(reading.world.identity.peer_id, question())
+    await reading.serve(OPEN, reading.world.identity.peer_id, question())
     await asyncio.sleep(1)
     async with asyncio.timeout(1):
         await reading.winner.close()
@@ -204,23 +208,23 @@ async def test_a_log_that_is_followed_ends_with_the_right_to_read_it(reading: Re
     assert await task == b"one\ntwo\n" + ENDED
     assert reading.said.open == 0
     with pytest.raises(Forbidden):
-        await reading.winner._serve_open(home, question())
+        await reading.serve(OPEN, home, question())
 
 
 async def test_a_member_that_follows_many_logs_keeps_no_other_one_from_reading(reading: Reading) -> None:
     world, greedy = reading.world, Identity.generate().peer_id
     world.homes(greedy, world.identity.peer_id)
     for number in range(READERS_MAX):
-        await reading.winner._serve_open(greedy, question(number.to_bytes(16, "big")))
+        await reading.serve(OPEN, greedy, question(number.to_bytes(16, "big")))
     assert await reading.read(reading.home, peer=world.other.peer_id) == b"one\ntwo\n"
 
 
 async def test_readings_are_bounded(reading: Reading) -> None:
     peer = reading.world.identity.peer_id
     for number in range(READERS_MAX):
-        await reading.winner._serve_open(peer, question(number.to_bytes(16, "big")))
+        await reading.serve(OPEN, peer, question(number.to_bytes(16, "big")))
     with pytest.raises(LimitExceeded):
-        await reading.winner._serve_open(peer, question())
+        await reading.serve(OPEN, peer, question())
 
 
 @pytest.mark.parametrize("error", [NotFound("no logs"), InvalidInput("several containers: a, b"), OSError(5, "bad disk")])
@@ -236,7 +240,7 @@ async def test_a_reading_that_breaks_is_an_error_not_a_silence(reading: Reading)
         raise RuntimeError("a bug")
 
     reading.said.logs = broken  # type: ignore[method-assign]
-    answer = await reading.winner._serve_open(reading.world.identity.peer_id, question())
+    answer = await reading.serve(OPEN, reading.world.identity.peer_id, question())
     assert decode(answer, LogChunk).data == b"one\n"
     with pytest.raises(RuntimeError):
-        await reading.winner._serve_next(reading.world.identity.peer_id, encode(LogNext(reader=b"n" * 16)))
+        await reading.serve(NEXT, reading.world.identity.peer_id, encode(LogNext(reader=b"n" * 16)))

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.instances.bindings import FIRST
 from tests.unit.node.instances.reported import bound, no
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR, World
@@ -241,7 +242,7 @@ async def test_a_key_that_does_not_open_and_a_workload_of_another_namespace_are_
         ]
         return encode(ViewAnswer(workloads=tuple(told), more=False))
 
-    scene.home.mesh.serve(VIEW, lie)
+    scene.home.mesh.serve(VIEW, unchecked(lie))
     shown = await scene.far.look()
     assert (withheld(shown), scene.far.instances) == ("resources", [])
     assert set(scene.far.contents._lent) == {digest}

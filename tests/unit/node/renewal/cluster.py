@@ -9,6 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.epochs.published import MATERIAL, others, published
 from tests.unit.node.world import World
 from tests.unit.secrecy.ceremony.joint.toy import CIRCUIT, ToyMathematics, Twist
@@ -113,7 +114,7 @@ class RenewingNode(SeatedDealer):
         )
         member = LocalMember(self.identity, projection.cluster, self.mesh, projection, self.cluster.clock)
         self.renewer = KeyRenewer(member, self.directory, keys=self._keys, machine=self, writes=self.cluster.writes_of(self))
-        self.mesh.serve(KEY_RENEWAL, self._serve)
+        self.mesh.serve(KEY_RENEWAL, unchecked(self._serve))
 
     async def stop(self) -> None:
         self.down = True

@@ -12,6 +12,7 @@ from tests.doubles.mesh.network import FakeMesh
 from tests.doubles.roles import a_binding
 from tests.unit.node.world import OPERATOR, World
 from veil.base.types import Address
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import LimitExceeded, WireInvalid
 from veil.model.store.objects import RV_BLOCK, ObjectStore
 from veil.model.wire.codec import encode
@@ -43,7 +44,7 @@ class Node:
         self.book = RoleBook(self.folder, self.store, self.organisation.life_of, self.clock)
         self.sharing = RoleSharing(self.book, self.mesh, self.organisation.other_nodes, self.clock, lambda: None)
         self.world.projection.subscribe(self.book.namespaces_changed)
-        self.mesh.serve(ROLES, self.sharing.serve)
+        self.mesh.serve(ROLES, CheckedHandler(self.sharing.check, self.sharing.answer))
 
     def users(self) -> set[str]:
         return {name for one in self.book.in_effect().bindings for name in one.users}

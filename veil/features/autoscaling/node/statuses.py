@@ -10,8 +10,9 @@ import logging
 import msgspec
 
 from veil.base.identity import peer_id_text
-from veil.base.types import Clock, Obj, PeerId, metadata_of, namespace_of
+from veil.base.types import Clock, NamespaceId, Obj, PeerId, metadata_of, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.autoscaling.messages import (
     AUTOSCALER_STATUS_MAX_BYTES,
@@ -56,6 +57,7 @@ class AutoscalerStatuses:
         self._events = events
         self._acting_home = acting
         self._clock = clock
+        self.serve = CheckedHandler(self._check, self._answer)
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
@@ -124,10 +126,13 @@ class AutoscalerStatuses:
             if theirs > ours or (theirs == ours and self._acting(namespace) == peer):
                 self.show(autoscaler, status)
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers :data:`AUTOSCALERS`. Raises Forbidden, WireInvalid."""
+    async def _check(self, sender: PeerId, payload: bytes) -> NamespaceId:
+        """Returns the namespace that :data:`AUTOSCALERS` asks about. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, AutoscalersQuestion).namespace
         self._access.check(AUTOSCALERS, sender, wanted)
+        return wanted
+
+    async def _answer(self, wanted: NamespaceId) -> bytes:
         statuses = []
         for autoscaler in self._store.list(KIND):
             autoscaler_id = object_of(autoscaler)

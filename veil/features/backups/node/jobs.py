@@ -8,6 +8,7 @@ from typing import Any
 
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.types import Clock, PeerId
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, RefusalReply
 from veil.errors import Conflict, LimitExceeded, VeilError
 from veil.features.backups.messages import BACKUP, TEXT_MAX_CHARS, BackupAnswer, BackupOrder, BackupStop
 from veil.features.backups.node.ledger import error_text
@@ -57,19 +58,38 @@ class BackupJobs:
         self._clock = clock
         self._carry_out = carry_out
         self._jobs: dict[tuple[str, bytes], _Job] = {}
+        self.serve = CheckedHandler(self._check, self._serve)
+        self.serve_old = CheckedHandler(self._check_old, self._serve_old)
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Starts an order's job unless it is known, or stops one, and returns its progress. Raises WireInvalid."""
+    async def _check(self, sender: PeerId, payload: bytes) -> AdmittedRequest[BackupOrder | BackupStop] | RefusalReply:
         kinds: tuple[Any, Any] = BackupOrder, BackupStop
-        return encode(self._answer(sender, decode_one_of(payload, *kinds)))
+        request = decode_one_of(payload, *kinds)
+        refusal = self._refusal(sender, request)
+        return AdmittedRequest(sender, request) if refusal is None else RefusalReply(encode(refusal))
 
-    async def serve_old(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _serve(self, request: AdmittedRequest[BackupOrder | BackupStop]) -> bytes:
+        """Starts an order's job unless it is known, or stops one, and returns its progress."""
+        return encode(self._answer(request.sender, request.body))
+
+    async def _check_old(self, sender: PeerId, payload: bytes) -> AdmittedRequest[BackupOrder] | RefusalReply:
+        order = decode(payload, BackupOrder)
+        refusal = self._refusal(sender, order)
+        return AdmittedRequest(sender, order) if refusal is None else RefusalReply(encode(refusal.in_old_form()))
+
+    async def _serve_old(self, request: AdmittedRequest[BackupOrder]) -> bytes:
         """Serves a home node before 0.8.0."""
-        return encode(self._answer(sender, decode(payload, BackupOrder)).in_old_form())
+        return encode(self._answer(request.sender, request.body).in_old_form())
+
+    def _refusal(self, sender: PeerId, request: BackupOrder | BackupStop) -> BackupAnswer | None:
+        """Returns the answer to a sender that may give no orders in the claim's namespace; None if it may."""
+        try:
+            self._access.check(BACKUP, sender, namespace_id(request.claim.namespace))
+        except VeilError as error:
+            return _failure(error_text(error))
+        return None
 
     def _answer(self, sender: PeerId, request: BackupOrder | BackupStop) -> BackupAnswer:
         try:
-            self._access.check(BACKUP, sender, namespace_id(request.claim.namespace))
             if isinstance(request, BackupStop):
                 return self._stop(request)
             job = self._jobs.get((request.claim.namespace, request.id)) or self._start(sender, request)

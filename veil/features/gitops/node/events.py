@@ -8,8 +8,9 @@ import logging
 import msgspec
 
 from veil.base.identity import peer_id_text
-from veil.base.types import PeerId
+from veil.base.types import NamespaceId, PeerId
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.gitops.messages import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
 from veil.model.store.objects import ObjectStore
@@ -57,6 +58,7 @@ class EventsOfSources:
         self._mesh = mesh
         self._access = access
         self._store = store
+        self.serve = CheckedHandler(self._check, self._answer)
 
     async def fetch(self, namespace: str, peer: PeerId) -> None:
         """Fetches and stores the Events of ``peer``.
@@ -75,10 +77,13 @@ class EventsOfSources:
                 if (event.involvedObject.kind, event.metadata.namespace) == ("GitSource", namespace):
                     self._store.put({"apiVersion": "v1", "kind": "Event", **msgspec.to_builtins(event)})
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers :data:`SOURCE_EVENTS`. Raises Forbidden, WireInvalid."""
+    async def _check(self, sender: PeerId, payload: bytes) -> NamespaceId:
+        """Returns the namespace that :data:`SOURCE_EVENTS` asks about. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCE_EVENTS, sender, wanted)
+        return wanted
+
+    async def _answer(self, wanted: NamespaceId) -> bytes:
         events = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]
         events = [event for event in events if namespace_id(event["metadata"]["namespace"]) == wanted]
         newest = sorted(events, key=lambda event: str(event["lastTimestamp"]))[-EVENTS_MAX:]

@@ -10,8 +10,9 @@ import logging
 import msgspec
 
 from veil.base.identity import peer_id_text
-from veil.base.types import Obj, PeerId, namespace_of
+from veil.base.types import NamespaceId, Obj, PeerId, namespace_of
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.gitops.messages import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.features.gitops.node.events import EventsOfSources
@@ -41,6 +42,7 @@ class Sources:
         self._store = store
         self._acting = acting
         self.events = EventsOfSources(mesh=mesh, access=access, store=store)
+        self.serve = CheckedHandler(self._check, self._answer)
 
     async def sync(self) -> None:
         """Asks the nodes that act for the namespaces of which this node is another home."""
@@ -50,10 +52,13 @@ class Sources:
             if peer is not None and peer != self._mesh.peer_id and self._mesh.peer_id in self._access.homes(namespace):
                 await self._ask(name, peer)
 
-    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Answers :data:`SOURCES`. Raises Forbidden, WireInvalid."""
+    async def _check(self, sender: PeerId, payload: bytes) -> NamespaceId:
+        """Returns the namespace that :data:`SOURCES` asks about. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCES, sender, wanted)
+        return wanted
+
+    async def _answer(self, wanted: NamespaceId) -> bytes:
         statuses = []
         for source in self._store.list("GitSource"):
             source_id = object_of(source)

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from veil.base.identity import Identity
 from veil.base.types import Digest, NamespaceId, PeerId, Secret, namespace_object_id, namespace_of
 from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Unavailable, Untrusted, VeilError
 from veil.model.store.deleted_claims import HELD_S
 from veil.model.store.projection import Projection
@@ -59,7 +60,7 @@ class NameKeys:
         projection.subscribe(self._follow_rights)
         self._follow_rights()
         self._on_change = on_change
-        mesh.serve(NAME_KEY, self._serve)
+        mesh.serve(NAME_KEY, CheckedHandler(self._check, self._serve))
 
     def _on_object(self, key: tuple[int, bytes]) -> None:
         if key[0] == KINDS["Namespace"]:
@@ -220,12 +221,16 @@ class NameKeys:
             hint="its owner's next write there makes a new key",
         )
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _check(self, sender: PeerId, payload: bytes) -> tuple[NamespaceId, Envelope]:
         question = decode(payload, NameKeyQuestion)
         space = self._names.namespace_envelope(question.namespace)
         if space is None or space.name_key != question.fingerprint or not self._access.knows_names(sender, question.namespace):
             raise Forbidden("the key to a namespace's names is for its home nodes, viewers and editors")
-        key = self._kept_key(question.namespace) or await self._open_copy(space)
+        return question.namespace, space
+
+    async def _serve(self, request: tuple[NamespaceId, Envelope]) -> bytes:
+        namespace, space = request
+        key = self._kept_key(namespace) or await self._open_copy(space)
         return encode(NameKeyAnswer(key=key.secret.reveal() if key else b""))
 
 

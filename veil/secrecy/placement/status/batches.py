@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from veil.base.types import PeerId
 from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, signature_judged_later
 from veil.errors import VeilError
 from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
@@ -51,7 +52,7 @@ class StatusBatches:
         self._older = SignedRenewals(mesh, roles, perform)
 
     def start(self) -> None:
-        self._mesh.serve(STATUS, self._serve)
+        self._mesh.serve(STATUS, CheckedHandler(signature_judged_later, self._serve))
         self._older.start()
 
     def add(self, effect: SendStatus) -> None:
@@ -98,7 +99,8 @@ class StatusBatches:
         for effect, ack in zip(due, acks, strict=False):
             self._perform(self._roles.on_ack(effect, ack))
 
-    async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _serve(self, request: AdmittedRequest[bytes]) -> bytes:
+        peer, payload = request
         acks = self._receive(peer, decode(unpad(payload), StatusBatch).entries)
         return pad_to_class(encode(StatusAcks.of(acks)), min(len(payload), ACKS_MIN_BYTES))
 

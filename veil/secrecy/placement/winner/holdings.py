@@ -453,14 +453,18 @@ class Holdings:
                 log.warning("stopping a replica: another node may run it by now, and no coordinator answers")
                 self.changed()
 
+    def coordinated_by(self, asker: PeerId, ends: Iterable[ShardEnd]) -> list[ShardEnd]:
+        """Returns those of ``ends`` whose shards ``asker`` may coordinate now."""
+        term = self.local.ranking.term()
+        return [end for end in ends if asker in self.local.ranking.coordinators(Shard(end.shard), term)]
+
     def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
         """Returns what this node holds in the shards that ``asker`` coordinates. It omits shards that it is not sure of yet."""
-        term = self.local.ranking.term()
         covered = list[ShardEnd]()
         records: list[StatusRecord] = []
-        for end in ends:
+        for end in self.coordinated_by(asker, ends):
             shard = Shard(end.shard)
-            if asker not in self.local.ranking.coordinators(shard, term) or self._tails.advance(shard).sequence < end.sequence:
+            if self._tails.advance(shard).sequence < end.sequence:
                 continue
             held = {key: binding for key, binding in self._held.items() if shard_of(key.object_id) == shard}
             if any(not binding.bound and self._is_searched_for(key, shard) for key, binding in held.items()):

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.world import World
 from veil.base.identity import Identity
 from veil.base.types import Obj
@@ -253,6 +254,6 @@ async def test_an_invalid_status_of_the_acting_node_is_not_shown(homes: Homes, s
     async def answer(sender: bytes, payload: bytes) -> bytes:
         return encode(AutoscalersAnswer(autoscalers=(AutoscalerStatus(object_id=object_id("default", "hello"), status=status),)))
 
-    homes.meshes[0].serve(AUTOSCALERS, answer)
+    homes.meshes[0].serve(AUTOSCALERS, unchecked(answer))
     await homes.statuses[1].sync()
     assert "status" not in homes.stores[1].get(KIND, "default", "hello")

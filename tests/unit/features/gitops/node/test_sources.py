@@ -7,6 +7,7 @@ import pytest
 
 from tests.doubles.api import a_gitsource
 from tests.doubles.clocks import LoopClock
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.world import OPERATOR, World
 from veil.base.identity import Identity
 from veil.base.types import PeerId
@@ -152,7 +153,7 @@ async def test_bytes_that_are_no_text_are_no_status(scene: Scene) -> None:
     async def say(sender: PeerId, payload: bytes) -> bytes:
         return encode(SourcesAnswer(sources=(SourceStatus(object_id=object_id("default", "shop"), status=b'{"a":"\xff"}'),)))
 
-    scene.world.mesh.serve(SOURCES, say)
+    scene.world.mesh.serve(SOURCES, unchecked(say))
     assert await scene.acting() == [True, False]
     assert scene.status(1) is None
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.records.home import claim, deployment, statefulset
 from tests.unit.secrecy.objects.names.members import SPACE, Members, labelled
 from veil.base.types import Generation, PeerId
@@ -30,7 +31,7 @@ async def test_a_stranger_is_refused_and_a_false_key_is_not_taken(members: Membe
 
     await assert_refused(members)
     await members.home.apply(claim("files"))
-    members.home.node.mesh.serve(NAME_KEY, lie)
+    members.home.node.mesh.serve(NAME_KEY, unchecked(lie))
     await members.grant(Right.VIEW)
     assert members.partner.claims() == ["files"]
 

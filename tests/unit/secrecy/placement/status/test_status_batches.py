@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from tests.doubles.mesh.serving import unchecked
 from tests.unit.secrecy.placement.simulator.cluster import Cluster
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.status import STATUS, StatusAck, StatusAcks
@@ -31,10 +32,10 @@ async def count(cluster, during_s=REST_S):
 
             if serve is not None:
                 handlers.append((member.mesh, protocol, serve))
-                member.mesh.serve(protocol, counted)
+                member.mesh.serve(protocol, unchecked(counted))
     await asyncio.sleep(during_s)
     for mesh, protocol, serve in handlers:
-        mesh.serve(protocol, serve)
+        mesh.serve(protocol, unchecked(serve))
     return found
 
 
@@ -68,7 +69,7 @@ async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path, form):
                 sizes.append((len(payload), len(answer)))
                 return answer
 
-            member.mesh.serve(form, seen)
+            member.mesh.serve(form, unchecked(seen))
         await asyncio.sleep(REST_S)
         with_one = set(sizes)
         await cluster.all_bound(await cluster.apply("more", 2))
