@@ -156,6 +156,11 @@ class Identity:
             raise Untrusted("a sealed message that this node's key does not open") from error
 
 
+def peer_id_in(path: Path) -> PeerId:
+    """Returns the peer ID of the key in ``path``, for code that is not to hold the key. Raises ConfigInvalid."""
+    return Identity.load(path).peer_id
+
+
 def verify(peer: PeerId, data: bytes, signature: bytes) -> None:
     """Raises SignatureInvalid unless ``signature`` is ``peer``'s over ``data``."""
     try:

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from veil.base.identity import Identity, peer_id_text
+from veil.base.identity import peer_id_in, peer_id_text
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
 from veil.base.settings.loading import load_settings
@@ -150,7 +150,7 @@ def _complete_record(layout: Layout) -> ClusterRecord:
     record.contract = settings.contract
     record.contract_block = settings.contract_block
     for node in record.nodes:
-        node.peer_id = peer_id_text(Identity.load(layout.node(node.name) / "peer.key").peer_id)
+        node.peer_id = peer_id_text(peer_id_in(layout.node(node.name) / "peer.key"))
         node.operator = LocalSigner.load(layout.node(node.name) / "operator.key").address
     layout.save(record)
     return record

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import psutil
 
-from veil.base.identity import Identity, peer_id_text
+from veil.base.identity import peer_id_in, peer_id_text
 from veil.base.settings.loading import ENV_FILE, env_lines, load_settings
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Address
@@ -77,7 +77,7 @@ def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
             yield CheckResult("keys", Level.WARN, f"{path} can be read by others (mode {mode:o})", f"chmod 600 {path}")
             return
     try:
-        peer_id = Identity.load(settings.directory / "peer.key").peer_id
+        peer_id = peer_id_in(settings.directory / "peer.key")
     except VeilError as error:
         yield CheckResult("keys", Level.FAIL, error.message, error.hint)
         return

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.base.identity import Identity
+from veil.base.identity import peer_id_in
 from veil.base.settings.loading import load_settings
 from veil.cli.founding.report import NEEDED, own_node, unmet
 from veil.client.blocking import BlockingClient, unix_config
@@ -39,7 +39,7 @@ class RunningService:
             return
         settings = load_settings(self.directory, units.unit_environment(self.unit))
         read_terms(self.directory)
-        peer = Identity.load(self.directory / "peer.key").peer_id
+        peer = peer_id_in(self.directory / "peer.key")
         check_peer_id(settings.peer_id, peer)
         parse_listen(settings.listen)
         parse_announce(settings.announce, peer)

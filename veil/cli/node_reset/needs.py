@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from veil.base.identity import Identity
+from veil.base.identity import peer_id_in
 from veil.base.types import ClusterId, PeerId, namespace_of
 from veil.cli.node_reset.files import claim_folders
 from veil.cluster.members_chain.drain import may_validate
@@ -28,7 +28,7 @@ async def cluster_needs(directory: Path) -> list[str]:
     needs = await _validator_needs(directory)
     try:
         if (directory / "store.db").exists():
-            peer = Identity.load(directory / "peer.key").peer_id
+            peer = peer_id_in(directory / "peer.key")
             with _stored_registry(directory) as projection:
                 needs += _key_needs(directory, projection, peer)
                 needs += _namespace_needs(directory, projection, peer)

@@ -24,13 +24,11 @@ def is_running(directory: Path) -> bool:
 
 def refuse_with_remains(directory: Path) -> None:
     """Raises Conflict while the journal of a node that is not running has replicas: containers go on without the node."""
-    from veil.base.identity import Identity
-    from veil.model.store.journal import Journal
+    from veil.model.store.journal import open_journal
 
-    path = directory / "journal.db"
-    if not path.exists():
+    if not (directory / "journal.db").exists():
         return
-    journal = Journal(path, Identity.load(directory / "peer.key").disk_key)
+    journal = open_journal(directory)
     try:
         bindings = [binding for binding in journal.bindings.all() if binding.bound]
     finally:

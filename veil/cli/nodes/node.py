@@ -146,30 +146,30 @@ def register(output: str, keystore: "Path | str | None", directory: Path) -> Non
 
 
 async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
-    from veil.base.identity import Identity, peer_id_text
+    from veil.base.identity import peer_id_in, peer_id_text
     from veil.base.settings.loading import load_settings
     from veil.client.command_line.output import print_warning
     from veil.errors import Conflict
-    from veil.model.wire.nodes import prove_possession
+    from veil.model.wire.nodes import prove_possession_of
 
-    identity = Identity.load(directory / "peer.key")
+    peer = peer_id_in(directory / "peer.key")
     async with registry_read(directory, keystore) as (chain, projection):
-        row = projection.node(identity.peer_id)
-        proof = prove_possession(identity, chain.cluster, chain.operator)
+        row = projection.node(peer)
+        proof = prove_possession_of(directory / "peer.key", chain.cluster, chain.operator)
         if row is None or row.status == "Gone":
-            await chain.register_node_with_proof(identity.peer_id, chain.operator, proof)
+            await chain.register_node_with_proof(peer, chain.operator, proof)
         elif row.operator != chain.operator:
-            reassign_command = f"veil node reassign {peer_id_text(identity.peer_id)} {chain.operator}"
+            reassign_command = f"veil node reassign {peer_id_text(peer)} {chain.operator}"
             raise Conflict(
                 f"the node is registered with the operator {row.operator}, this account is {chain.operator}",
                 hint=f"sign with that account. If it is a squatter's, an administrator runs `{reassign_command}`",
             )
-        elif not row.proven or await chain.awaits_operator(identity.peer_id):
-            await chain.prove_node(identity.peer_id, proof)
+        elif not row.proven or await chain.awaits_operator(peer):
+            await chain.prove_node(peer, proof)
         name = load_settings(directory).name
         if (row is None or row.name != name) and any(other.name == name for other in projection.nodes()):
             print_warning(f"another node is called {name}, so this one gets a suffix: set another VEIL_NODE_NAME in its node.env")
-        return await registered(chain, identity.peer_id)
+        return await registered(chain, peer)
 
 
 @node.command(short_help="admit a registered node, as administrator")

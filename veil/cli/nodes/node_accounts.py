@@ -92,13 +92,12 @@ def _accepting(account: "Address", directory: Path) -> str:
 
 async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     """Offers the node, accepts it or withdraws an offer, all by the same call. Returns the node as it is afterwards."""
-    from veil.base.identity import Identity
+    from veil.base.identity import peer_id_in
     from veil.cluster.chain.governance.unsigned import sender_of
     from veil.errors import Conflict
-    from veil.model.wire.nodes import prove_possession
+    from veil.model.wire.nodes import prove_possession_of
 
-    identity = Identity.load(directory / "peer.key")
-    peer = identity.peer_id
+    peer = peer_id_in(directory / "peer.key")
     async with registry_read(directory, keystore) as (chain, projection):
         offered_to = await chain.offered_operator(peer)
         accepts = offered_to == account == sender_of(chain)
@@ -115,7 +114,7 @@ async def _hand_over(account: "Address", keystore: "Path | str | None", director
             await announce(chain, account, _accepting(account, directory))
         if not await chain.asks_consent():
             await check_used(chain.endpoints, account)
-        await chain.set_operator(peer, account, prove_possession(identity, chain.cluster, account))
+        await chain.set_operator(peer, account, prove_possession_of(directory / "peer.key", chain.cluster, account))
         if await chain.offered_operator(peer) == account:
             return registration | {"state": "Offered", "offeredTo": account}
         return await registered(chain, peer) | ({"state": "Withdrawn"} if account == registration["operator"] else {})

@@ -43,9 +43,9 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
 
 
 def own_peer(directory: Path) -> "PeerId":
-    from veil.base.identity import Identity
+    from veil.base.identity import peer_id_in
 
-    return Identity.load(directory / "peer.key").peer_id
+    return peer_id_in(directory / "peer.key")
 
 
 def show(fields: dict[str, Any], output: str, next_step: str, *, with_stake: bool = False) -> None:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil import __version__
-from veil.base.identity import Identity
+from veil.base.identity import peer_id_in
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.history import MembershipHistory
 from veil.cluster.members_chain.mempool import block_request
@@ -92,7 +92,7 @@ async def chain_status(directory: Path) -> ChainStatus:
     voting = await comet.voting()
     head = await geth.block()
     age_s = max(0.0, time.time() - head.time_s)
-    own = Identity.load(files.validator_key).peer_id if files.validator_key.exists() else b""
+    own = peer_id_in(files.validator_key) if files.validator_key.exists() else b""
     verdict = read_verdict(files.verdict(genesis))
     is_overdue = verdict.stopped_at == head.number or age_s >= IDLE_S + FRESH_S if verdict else age_s >= FRESH_S
     peers = [peer for peer in await comet.peers() if not (verdict and peer.id in verdict.cut_off)]

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Annotated, Literal
 
 from msgspec import Meta
@@ -127,6 +128,11 @@ class PossessionProof(Message, frozen=True, tag="veil/possession.1"):
 def prove_possession(identity: Identity, cluster: ClusterId, operator: Address) -> bytes:
     """Returns the proof for a node's registration: its key's signature (64 bytes) over the PossessionProof for ``operator``."""
     return sign(identity, cluster, PossessionProof(peer=identity.peer_id, operator=operator)).signature
+
+
+def prove_possession_of(key_file: Path, cluster: ClusterId, operator: Address) -> bytes:
+    """Does :func:`prove_possession` for a command that is not to hold the key. Raises ConfigInvalid."""
+    return prove_possession(Identity.load(key_file), cluster, operator)
 
 
 def check_possession(proof: bytes, cluster: ClusterId, peer: PeerId, operator: Address) -> None:

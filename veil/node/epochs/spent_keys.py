@@ -10,7 +10,7 @@ import logging
 from veil.base.types import Clock, Epoch, PeerId
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import DigestMismatch, NotFound, WireInvalid
-from veil.model.store.journal import StoredShares
+from veil.model.store.journal.shares import StoredShares
 from veil.model.store.projection import Projection
 from veil.model.wire.dealers import decode_epoch
 from veil.node.epochs.retired import KEPT_S

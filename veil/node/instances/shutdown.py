@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from dataclasses import replace
 
-from veil.base.identity import Identity
 from veil.base.settings.node import NodeSettings
 from veil.base.types import ReplicaKey
 from veil.errors import StorageUnavailable, VeilError
@@ -26,7 +25,7 @@ from veil.host.agent.probing.before_stop import BeforeStop
 from veil.host.agent.probing.probe_calls import ProbeCalls
 from veil.host.runtime.ports import Container, Runtime
 from veil.model.manifest.sidecars import lasting
-from veil.model.store.journal import Binding, Journal
+from veil.model.store.journal import Binding, open_journal
 from veil.model.store.journal.restarts import RunEnd
 from veil.model.wire.codec import decode
 from veil.model.wire.peers.tasks import HostedTask
@@ -47,8 +46,7 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
     try:
         with ExitStack() as stack:
             try:
-                key = Identity.load(settings.directory / "peer.key").disk_key
-                journal = stack.enter_context(closing(Journal(settings.directory / "journal.db", key)))
+                journal = stack.enter_context(closing(open_journal(settings.directory)))
                 tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())
                 bindings = [*journal.bindings.all(), *(binding_of(task.order, task.namespace) for task in tasks)]
                 shutdown = Shutdown(runtime, settings.name, journal.restarts, hooks_in(bindings))

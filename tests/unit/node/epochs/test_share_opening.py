@@ -18,7 +18,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Digest, Epoch
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import FheUnavailable, StorageUnavailable, Untrusted
-from veil.model.store.journal import StoredShares
+from veil.model.store.journal.shares import StoredShares
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import KeyEpoch
 from veil.node.epochs.facts import epoch_facts

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from veil.base.identity import DiskKey
+from veil.base.identity import DiskKey, Identity
 from veil.errors import StorageUnavailable
 from veil.model.store.database import open_durable, transaction
 from veil.model.store.journal.asked import QuestionCounts
@@ -65,6 +65,11 @@ class Journal:
 
     def close(self) -> None:
         self._database.close()
+
+
+def open_journal(directory: Path) -> Journal:
+    """Opens the journal of the node in ``directory`` with its key, for a command. Raises what :class:`Journal` does."""
+    return Journal(directory / "journal.db", Identity.load(directory / "peer.key").disk_key)
 
 
 def id_of(path: Path) -> bytes | None:
