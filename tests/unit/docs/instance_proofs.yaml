@@ -61,7 +61,7 @@ volumeMounts:
   - tests/unit/host/agent/volumes/test_directories.py::test_a_container_can_have_a_part_of_a_volume
   - tests/unit/host/agent/volumes/test_directories.py::test_every_kind_of_volume
 resources:
-  - tests/unit/api/test_read_back.py::test_an_init_containers_resources_are_sealed_and_can_be_taken_away
+  - tests/unit/api/verbs/test_read_back.py::test_an_init_containers_resources_are_sealed_and_can_be_taken_away
 startupProbe:
   - tests/unit/host/agent/probing/test_probes.py::test_a_startup_probe_holds_back_the_others
 readinessProbe:
