@@ -3,7 +3,7 @@
 A cluster places and runs workloads with none of them, and no part below imports one. The command finds what a feature adds by
 the names of its modules, and hands that to the node. Each of these modules is optional:
 
-- ``capability``: what it adds to a node (:mod:`veil.node.ports.capability`).
+- ``capability``: its ``CAPABILITY`` is what it adds to a node (:mod:`veil.node.ports.capability`).
 - ``api``: its routes and its rules for writes, which its capability returns (:mod:`veil.api.extension`).
 - ``messages``: what it sends to other nodes. Each request also needs its line in :mod:`veil.secrecy.access.table`.
 - ``commands``: a package with a module for each of its ``COMMANDS``, which `veil --help` lists behind the command ``AFTER``.
