@@ -85,7 +85,7 @@ async def test_what_a_hook_fills_in_is_checked_as_the_callers_own(served: FakeNo
 
 
 async def test_a_gitsource_is_guarded_on_a_node_without_features(served: FakeNode) -> None:
-    source = a_gitsource(credentials={"token": "hush"}, deletionPolicy="Delete", prune=True)
+    source = a_gitsource(credentials={"token": "hush"}, deletionPolicy="Delete")
     async with api_with(served) as api:
         code, shown = await api.ask("POST", GITSOURCES.path("default"), source, user="eve")
         assert (code, json.loads(shown)["spec"]["credentials"]) == (201, {"token": MASK})

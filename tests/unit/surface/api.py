@@ -2,6 +2,7 @@
 
 from unittest.mock import Mock
 
+from tests.doubles.api import features_api
 from tests.unit.surface.entries import Entries, Name, facts
 from veil.api.app import application
 from veil.api.discovery import documents
@@ -10,7 +11,8 @@ from veil.api.ports import Caller
 
 def api() -> Entries:
     """Routes are not asked anything, so nothing stands behind them."""
-    sources = Mock(use=None, rounds=None, drafts=None, schedule=None)
+    extensions = features_api(Mock(), Mock(), Mock(), backups=Mock())
+    sources = Mock(use=None, rounds=None, drafts=None, schedule=None, extensions=extensions)
     app = application(Mock(caller=Caller(name="users"), sources=sources))
     routes = [(route.method, route.resource.canonical) for route in app.router.routes() if route.resource]
     return {Name("api", "route", f"{method} {path}"): {} for method, path in routes if method != "HEAD"} | _resources()

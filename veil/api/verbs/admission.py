@@ -29,7 +29,7 @@ from veil.secrecy.objects.metadata.notes import ObjectNotes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Admission:
+class CheckedObject:
     """Holds an object that has passed all checks, and what of it has to go to the chain."""
 
     object: Obj
@@ -40,7 +40,7 @@ class Admission:
     warnings: Warnings
 
 
-def admit(context: WriteContext, write: Write, new: Obj) -> Admission:
+def admit(context: WriteContext, write: Write, new: Obj) -> CheckedObject:
     """Returns ``new`` as it is to be stored. Raises InvalidInput, ManifestInvalid, Forbidden, Conflict."""
     kind = write.kind
     live = write.live
@@ -67,7 +67,7 @@ def admit(context: WriteContext, write: Write, new: Obj) -> Admission:
         warnings += security.check_write(new, live)
 
     new = _with_final_metadata(context, write, new)
-    return Admission(
+    return CheckedObject(
         object=new,
         admitted=admitted if _needs_chain(write, new) else None,  # with its defaults it may equal the stored object
         notes=changed_notes(new, live, context.store) if writes_chain else None,

@@ -6,7 +6,7 @@ from functools import partial
 from veil.api import claims
 from veil.api.kinds import KINDS, Kind
 from veil.api.kubernetes.metadata import merged
-from veil.api.verbs.admission import Admission
+from veil.api.verbs.admission import CheckedObject
 from veil.api.verbs.context import Warnings, Write, WriteContext
 from veil.base.types import Obj
 from veil.errors import Conflict, NotFound
@@ -19,15 +19,15 @@ from veil.secrecy.objects.metadata.finalizers import is_waiting
 from veil.secrecy.objects.overtaking import retry_if_overtaken
 
 
-async def anchor(context: WriteContext, write: Write, admission: Admission) -> tuple[Obj, Warnings]:
+async def anchor(context: WriteContext, write: Write, checked: CheckedObject) -> tuple[Obj, Warnings]:
     """Writes what has changed of a chain-held object. Returns it as it is stored, and warnings."""
     kind = write.kind
     live = write.live
     store = context.store
     for hooks in context.hooks:
-        hooks.before_write(admission.object, live)
-    unmade = claims.unmade(admission.object, store) if admission.admitted is not None and kind.stored == "Workload" else []
-    new = await _write_to_chain(context, write, admission)
+        hooks.before_write(checked.object, live)
+    unmade = claims.unmade(checked.object, store) if checked.admitted is not None and kind.stored == "Workload" else []
+    new = await _write_to_chain(context, write, checked)
 
     key = _key(kind, new)
     in_store = store.find(*key)
@@ -49,16 +49,16 @@ async def anchor(context: WriteContext, write: Write, admission: Admission) -> t
     return new, warnings + await claims.make(new, unmade, store, context.writer)
 
 
-async def _write_to_chain(context: WriteContext, write: Write, admission: Admission) -> Obj:
+async def _write_to_chain(context: WriteContext, write: Write, checked: CheckedObject) -> Obj:
     """Returns the object as the chain has it afterwards, with what only this node has of it."""
-    new = admission.object
+    new = checked.object
     live = write.live
-    if admission.admitted is not None:
-        applied = await context.writer.apply(admission.admitted.with_notes(admission.notes), live)
+    if checked.admitted is not None:
+        applied = await context.writer.apply(checked.admitted.with_notes(checked.notes), live)
         written = merged(applied, new, live, context.store)
         return {**written, "status": new["status"]} if record_of(new) != record_of(live or {}) else written
-    if admission.notes is not None and live is not None:
-        annotated = await context.writer.annotate(live, admission.notes, insists=write.options.compares)
+    if checked.notes is not None and live is not None:
+        annotated = await context.writer.annotate(live, checked.notes, insists=write.options.compares)
         return merged(annotated, new, live, context.store)
     return new
 

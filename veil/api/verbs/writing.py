@@ -2,7 +2,7 @@
 
 from veil.api.public_views import public_view
 from veil.api.verbs import storing
-from veil.api.verbs.admission import Admission, admit, is_chain_changed
+from veil.api.verbs.admission import CheckedObject, admit, is_chain_changed
 from veil.api.verbs.context import Warnings, Write, WriteContext, Written
 from veil.api.verbs.reading import to_served
 from veil.base.types import Obj
@@ -10,29 +10,29 @@ from veil.base.types import Obj
 
 async def carry_out(context: WriteContext, write: Write, new: Obj) -> Written:
     """Writes ``new``, once the verb has checked the caller's rights. Raises what :func:`admit` and the chain's writer raise."""
-    admission = admit(context, write, new)
+    checked = admit(context, write, new)
     if write.options.dry_run:
-        return await _dry_run(context, write, admission)
+        return await _dry_run(context, write, checked)
     if not write.kind.anchored:
-        return _answer(context, write, storing.put(context, write.kind, admission.object), admission.warnings)
-    anchored, warnings = await storing.anchor(context, write, admission)
-    return _answer(context, write, anchored, admission.warnings + warnings)
+        return _answer(context, write, storing.put(context, write.kind, checked.object), checked.warnings)
+    anchored, warnings = await storing.anchor(context, write, checked)
+    return _answer(context, write, anchored, checked.warnings + warnings)
 
 
-async def _dry_run(context: WriteContext, write: Write, admission: Admission) -> Written:
+async def _dry_run(context: WriteContext, write: Write, checked: CheckedObject) -> Written:
     """Returns the object as it would be stored, or what other organisations could read of it."""
-    new = admission.object
+    new = checked.object
     live = write.live
-    if admission.admitted is not None:
-        context.writer.check(admission.admitted, live)
+    if checked.admitted is not None:
+        context.writer.check(checked.admitted, live)
     if write.options.shows_public:
-        wanted = admission.admitted.with_notes(admission.notes) if admission.admitted else None
+        wanted = checked.admitted.with_notes(checked.notes) if checked.admitted else None
         view = await public_view(new, wanted, live, context.store, context.writer, write.options.assumed_names)
-        return Written(view, warnings=admission.warnings)
+        return Written(view, warnings=checked.warnings)
     metadata = {"uid": "", "creationTimestamp": context.now(), **new["metadata"]}
     if is_chain_changed(new, live):
         metadata["generation"] = metadata.get("generation", 0) + 1
-    return _answer(context, write, {**new, "metadata": metadata}, admission.warnings)
+    return _answer(context, write, {**new, "metadata": metadata}, checked.warnings)
 
 
 def _answer(context: WriteContext, write: Write, obj: Obj, warnings: Warnings) -> Written:
