@@ -85,7 +85,6 @@ EVERY_NODE_WORK = ReleaseFeature((0, 9, 0))  # work that ends runs once on each 
 EPHEMERAL_CONTAINERS = ReleaseFeature((0, 9, 0))  # a host adds a container to a running replica
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 POD_RULES = ReleaseFeature((0, 9, 0))  # a template has Kubernetes' names, variables and shared namespaces
-SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload
 GPU_WISHES = ReleaseFeature((0, 9, 0))  # a workload names the vendor, model and memory of its GPUs
 GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
 HIDDEN_NAMES = ReleaseFeature((0, 9, 0))  # the chain has the objects of a new namespace under aliases
@@ -93,6 +92,5 @@ HOME_IMAGES = ReleaseFeature((0, 9, 0))  # a holder fetches a namespace's loaded
 SMALL_MEMBERS = ReleaseFeature((0, 9, 0))  # a node can be small: it does no work for the cluster
 STANDBY_CHANNEL = ReleaseFeature((0, 9, 0))  # nodes use the state channel only while the chain stands
 SEALED_BY_DEFAULT = ReleaseFeature((0, 9, 0))  # the policy can make new Workloads confidential
-STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record
 
 OWN_CHAIN_KEYS = ReleaseFeature((0, 10, 0))  # CometBFT connects with a key of its own, and does not get the peer key

@@ -264,7 +264,7 @@ class Core:
         return acks, self._report_locally(self.coordinator.tick()) if has_news else []
 
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
-        """Answers the signed renewals of a node before 0.9.0. Raises SignatureInvalid, WireInvalid."""
+        """Answers the signed renewals of a node of 0.9.0. Raises SignatureInvalid, WireInvalid."""
         acks, effects = self.receive_status(sender, self._as_records(sender, renewals))
         return [ack.reply for ack in acks if ack.reply is not None], effects
 
@@ -300,7 +300,7 @@ class Core:
         return self._report_locally(self.coordinator.tick()) if has_ended else []
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
-        """Handles a report on a waiting replica from a coordinator before 0.9.0. Raises SignatureInvalid or WireInvalid."""
+        """Handles a report on a waiting replica from a coordinator of 0.9.0. Raises SignatureInvalid or WireInvalid."""
         pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
         self.statuses.read(sender, StatusRecord(number=0, report=pending, is_queued=sentences.is_queued(pending.status.message)))
 

@@ -25,7 +25,7 @@ PADS = "pads/1"
 
 ROUND_BUNDLE = "round/2"
 PENDING_BUNDLE = "pending/2"
-BUNDLED = {ROUND: ROUND_BUNDLE, PENDING: PENDING_BUNDLE}
+BUNDLED = {ROUND: ROUND_BUNDLE}
 """Maps a protocol for single messages to the one that carries several of them in one request."""
 
 REFETCH_S = 0.5

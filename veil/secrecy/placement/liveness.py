@@ -3,8 +3,7 @@
 from veil.base.types import Clock, PeerId
 from veil.cluster.mesh.aside import standing_aside
 from veil.cluster.mesh.ports import Mesh, PeerState
-from veil.model.wire.compatibility import ReleaseFeature
-from veil.model.wire.presence import PresenceOfOneWhoAbstains, knows, read_presence
+from veil.model.wire.presence import PresenceOfOneWhoAbstains, read_presence
 
 MEMBERS_AGE_S = 0.02
 """How long the mesh's list of members is cached."""
@@ -39,7 +38,3 @@ class MeshLiveness:
         """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
         presences = (read_presence(member.metadata) for member in self._mesh.members() if member.peer == peer)
         return next((presence.abstains for presence in presences if isinstance(presence, PresenceOfOneWhoAbstains)), 0)
-
-    def says_it_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
-        """True if ``peer`` says of itself that its release has the feature."""
-        return any(member.peer == peer and knows(feature, member.metadata) for member in self._mesh.members())

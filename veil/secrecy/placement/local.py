@@ -7,7 +7,6 @@ from veil.base.bounded_dict import BoundedDict
 from veil.base.identity import Identity
 from veil.base.types import Clock, ClusterId, Digest, PeerId, Random, Shard, Term
 from veil.model.wire.codec import Message
-from veil.model.wire.compatibility import ReleaseFeature
 from veil.model.wire.placement.rounds import Open
 from veil.model.wire.signed import Signed, sign
 from veil.secrecy.placement.effects import ROUND, Send
@@ -60,8 +59,6 @@ class Local:
     chain_stands: Callable[[], bool] = lambda: False
     chain_is_live: Callable[[], bool] = lambda: False
     """True if the view has the newest block, however old that is, and the chain could make another."""
-    says_it_has: Callable[[PeerId, ReleaseFeature], bool] = lambda peer, feature: True
-    """True if a member says of itself that its release has the feature."""
     standby: SigningTimes = field(init=False)
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)
@@ -104,10 +101,6 @@ class Local:
                 committee: at_s for committee, at_s in self._committees.items() if now - at_s < RETIRED_COMMITTEE_S
             }
         return list(self._committees)
-
-    def peer_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
-        """True if ``peer`` can be sent the messages of ``feature``."""
-        return peer == self.peer or feature.is_in(self.view.policy().least_version) or self.says_it_has(peer, feature)
 
     def next_record_number(self) -> int:
         """Returns the number of a new status record. It follows the clock: a counter would show how busy this node is."""
@@ -185,6 +178,6 @@ class Local:
     def sign(self, message: Message) -> Signed:
         return sign(self.identity, self.cluster, message)
 
-    def send(self, peer: PeerId, message: Message, *, protocol: str = ROUND) -> Send:
+    def send(self, peer: PeerId, message: Message) -> Send:
         """Returns the effect that sends ``message``, signed by this node."""
-        return Send(peer, self.sign(message), protocol)
+        return Send(peer, self.sign(message), ROUND)

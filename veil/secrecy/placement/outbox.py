@@ -41,7 +41,7 @@ class Outbox:
         self._batches.add((send.peer, send.protocol), send)
 
     async def _send_all(self, route: tuple[PeerId, str], sends: list[Send]) -> None:
-        """Sends the messages as one bundle. If that fails, as with older nodes, it sends each alone."""
+        """Sends the messages as one bundle. If that fails, it sends each alone."""
         peer, protocol = route
         if peer == self._local.peer:
             self._receive(protocol, [send.message for send in sends])

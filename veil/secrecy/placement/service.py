@@ -156,7 +156,6 @@ class PlacementService:
             clock=node.clock,
             random=node.random,
             liveness=liveness,
-            says_it_has=liveness.says_it_has,
             settings=node.settings,
             traits=node.traits,
             next_epoch=node.next_epoch,
@@ -524,6 +523,7 @@ class PlacementService:
 
     async def _ask_holdings(self, effect: AskHoldings) -> None:
         """Asks a node which replicas it holds. A node asks itself without the mesh."""
+        answer: HoldingsAnswer | HeldRecords
         try:
             if effect.peer == self._local.peer:
                 answer = self._core.holdings.answer_roll_call(effect.peer, effect.question.shards)

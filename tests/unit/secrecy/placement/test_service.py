@@ -397,7 +397,7 @@ async def requests_for(directory, replicas, *, unserved=()):
     """Places a confidential workload that fits on one node, and returns the requests and what each node has shown."""
     directory.mkdir()
     tiny = Figures(cpu_milli=10, memory_bytes=GIB // 100, disk_bytes=0, gpu_count=0)
-    async with Cluster(directory, is_updated=not unserved) as cluster:
+    async with Cluster(directory) as cluster:
         for member in cluster.members:
             member.service.local.view.home_peers = tuple(cluster.peers)
             for protocol in unserved:
@@ -417,10 +417,9 @@ async def test_the_requests_of_a_placement_do_not_grow_with_its_replicas(tmp_pat
 
 
 @pytest.mark.long(in_ci=True)
-async def test_a_node_of_an_earlier_version_gets_each_message_alone(tmp_path):
-    tally, shown = await requests_for(tmp_path / "old", 5, unserved=["pending/2", "round/2"])
-    assert tally.count("pending/1") >= 10
-    assert all(history.count("Placing") == 5 for history in shown)
+async def test_each_message_goes_alone_where_a_bundle_fails(tmp_path):
+    _, shown = await requests_for(tmp_path / "alone", 5, unserved=["round/2"])
+    assert all(history.count("Placing") + history.count("Appending") >= 5 for history in shown)
 
 
 @pytest.mark.long(in_ci=True)

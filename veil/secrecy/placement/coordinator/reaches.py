@@ -7,7 +7,6 @@ with fewer nodes, to which that limit does not apply. If these accept nothing ei
 from collections.abc import Sequence
 
 from veil.base.types import PeerId
-from veil.model.wire import compatibility
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.secrecy.placement.coordinator.outcome import RoundFailure
@@ -82,11 +81,8 @@ class Reaches:
         return not (envelope.apart or steering.every_node or all(steering.place(entry.wanted.replica) for entry in group))
 
     def _narrows(self, workload: AnchoredWorkload, wider: RoundReach, narrower: RoundReach) -> bool:
-        """True if ``narrower`` has some of the live nodes of ``wider``, and the committee knows such rounds."""
+        """True if ``narrower`` has some of the live nodes of ``wider``."""
         local = self.local
-        members = [PeerId(peer) for peer in local.epoch.key_epoch.committee] if local.epoch else []
-        if not all(local.peer_has(peer, compatibility.SHARES) or local.is_gone(peer) for peer in members):
-            return False
         remaining = self._nodes_within(workload, narrower)
         return remaining != self._nodes_within(workload, wider) and not all(map(local.is_gone, remaining))
 

@@ -10,11 +10,9 @@ from veil.base.types import PeerId
 from veil.cluster.mesh.ports import Mesh
 from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, signature_judged_later
 from veil.errors import VeilError
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.status import STATUS, StatusAck, StatusAcks, StatusBatch, StatusEntry
 from veil.model.wire.placement.renewals import RENEWALS_MAX
-from veil.model.wire.placement.rounds import Renew
 from veil.model.wire.sealed import pad_to_class, unpad
 from veil.secrecy.placement.batches import Batches, BatchPace, Spawn
 from veil.secrecy.placement.effects import Effects, SendStatus
@@ -49,24 +47,20 @@ class StatusBatches:
         self._roles = roles
         self._perform = perform
         self._batches = Batches(self._send, PACE, spawn)
-        self._older = SignedRenewals(mesh, roles, perform)
+        self._signed = SignedRenewals(mesh, roles, perform)
 
     def start(self) -> None:
         self._mesh.serve(STATUS, CheckedHandler(signature_judged_later, self._serve))
-        self._older.start()
+        self._signed.start()
 
     def add(self, effect: SendStatus) -> None:
         """Queues a record, which goes out with all others for its receiver."""
         self._batches.add(effect.peer, effect)
 
     async def _send(self, peer: PeerId, queued: list[SendStatus]) -> None:
-        local = self._roles.local
         in_order = sorted(queued, key=lambda effect: effect.record.number)
         due = list({topic_of(effect.record): effect for effect in in_order}.values())
         try:
-            if not local.peer_has(peer, compatibility.STATUS_RECORDS):
-                await self._send_signed(peer, due)
-                return
             while due:
                 entries = self._first_entries(due)
                 self._handle_acks(due[: len(entries)], await self._ask(peer, entries))
@@ -89,11 +83,6 @@ class StatusBatches:
             return self._receive(peer, entries)
         batch = pad_to_class(encode(StatusBatch(entries=tuple(entries))), self._roles.local.settings.status_min_bytes)
         return decode(unpad(await self._mesh.request(peer, STATUS, batch, deadline_s=ANSWER_MAX_S)), StatusAcks).acks
-
-    async def _send_signed(self, peer: PeerId, due: Iterable[SendStatus]) -> None:
-        renewals = {effect: effect.record.report for effect in due if isinstance(effect.record.report, Renew)}
-        replies = await self._older.ask(peer, list(renewals.values())) if renewals else ()
-        self._handle_acks(renewals, [StatusAck(is_kept=False, reply=reply) for reply in replies])
 
     def _handle_acks(self, due: Iterable[SendStatus], acks: Iterable[StatusAck]) -> None:
         for effect, ack in zip(due, acks, strict=False):

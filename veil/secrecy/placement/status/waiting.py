@@ -3,10 +3,9 @@
 from collections.abc import Callable
 
 from veil.base.types import PeerId, ReplicaKey
-from veil.model.wire import compatibility
 from veil.model.wire.peers.status import StatusRecord
 from veil.model.wire.placement.rounds import PendingReason
-from veil.secrecy.placement.effects import PENDING, Effects, SendStatus, Show
+from veil.secrecy.placement.effects import Effects, SendStatus, Show
 from veil.secrecy.placement.local import Local
 
 
@@ -20,17 +19,14 @@ class WaitingRecords:
         self._due_s = 0.0
 
     def change(self, effect: Show) -> Effects:
-        """Sends a new reason. A home node of 0.8.0 gets it once, as a signed message."""
+        """Sends a new reason."""
         key = effect.key
         status = effect.status
         number = self.local.next_record_number()
         pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=status)
         record = StatusRecord(number=number, report=pending, is_queued=effect.is_queued)
         self._records[key] = record
-        return [
-            SendStatus(home, key, record) if self._reads_records(home) else self.local.send(home, pending, protocol=PENDING)
-            for home in self._homes(key)
-        ]
+        return [SendStatus(home, key, record) for home in self._homes(key)]
 
     def tick(self) -> Effects:
         """Repeats the records that are still true."""
@@ -40,13 +36,10 @@ class WaitingRecords:
         effects: Effects = []
         for key, record in list(self._records.items()):
             if self._reason_of(key) == record.report.status.reason:
-                effects += [SendStatus(home, key, record) for home in self._homes(key) if self._reads_records(home)]
+                effects += [SendStatus(home, key, record) for home in self._homes(key)]
             else:
                 del self._records[key]
         return effects
 
     def _homes(self, key: ReplicaKey) -> list[PeerId]:
         return [home for home in self.local.view.homes(key.object_id) if home != self.local.peer]
-
-    def _reads_records(self, home: PeerId) -> bool:
-        return self.local.peer_has(home, compatibility.STATUS_RECORDS)

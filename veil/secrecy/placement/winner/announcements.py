@@ -8,18 +8,14 @@ committee then *guards* them.
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from msgspec.structs import asdict
-
 from veil.base.types import PeerId, ReplicaKey
 from veil.model.store.journal import Binding
-from veil.model.wire import compatibility
-from veil.model.wire.placement.holders import HELD_MAX, EndorsedHolding, Holding, HoldingHeard, digest_of, name_of
+from veil.model.wire.placement.holders import HELD_MAX, EndorsedHolding, HoldingHeard, digest_of, name_of
 from veil.model.wire.placement.rounds import Leaf
 from veil.secrecy.placement.effects import AnnounceHolding, Effects
 from veil.secrecy.placement.gate.claims import ReplicaClaim
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.winner.endorsements import claim_of
-from veil.secrecy.placement.winner.renewals import bound_of
 
 NEVER_S = float("-inf")
 
@@ -32,7 +28,6 @@ class _Member:
     """The proofs that it should have; None if it is to get the whole list."""
     names: frozenset[bytes] = frozenset()
     """The names of their claims. A new signature changes a name, but is sent only with the next regular announcement."""
-    reads_endorsements: bool = False
     sent_s: float = NEVER_S
     is_sure: bool = False
     """True if it has agreed to the last announcement."""
@@ -80,28 +75,25 @@ class Announcements:
 
     def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
         member = self._members[peer]
-        reads_endorsements = self.local.peer_has(peer, compatibility.ENDORSEMENTS)
         claims: dict[bytes, ReplicaClaim] = {}
-        for binding in [*kept, *self._moving] if reads_endorsements else kept:
-            claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
+        for binding in [*kept, *self._moving]:
+            claim = claim_of(binding)
             claims[name_of(binding.bound, claim.endorsements)] = claim
-        is_whole = member.proofs is None or not claims or reads_endorsements != member.reads_endorsements
+        is_whole = member.proofs is None or not claims
         before = frozenset() if is_whole else member.names
         added = [claims[name] for name in sorted(claims.keys() - before)]
-        holding = Holding(
+        holding = EndorsedHolding(
             whole=is_whole,
             added=tuple(claim.bound for claim in added),
             dropped=tuple(sorted(before - claims.keys())),
             digest=digest_of(claims),
             freed=tuple(member.freed),
             succeeded=tuple(member.succeeded),
+            endorsements=tuple(claim.endorsements for claim in added),
+            moving=tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving),
         )
-        if reads_endorsements:
-            moving = tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving)
-            holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added), moving=moving)
         member.proofs = frozenset(binding.bound for binding in kept)
         member.names = frozenset(claims)
-        member.reads_endorsements = reads_endorsements
         member.sent_s = self.local.now()
         member.is_sure = False
         member.has_probed = False

@@ -22,14 +22,13 @@ from dataclasses import dataclass, field, replace
 from veil.base.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
 from veil.errors import WireInvalid
 from veil.model.store.journal import Binding
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.merkle import leaf_hash, proof_of, root_of
 from veil.model.wire.needs import HostPort
 from veil.model.wire.objects import Resources, SealedPart
 from veil.model.wire.peers.status import HeldRecords, StatusRecord
 from veil.model.wire.placement.endorsements import EndorsedLeaves
-from veil.model.wire.placement.holdings import HoldingsAnswer, ShardEnd
+from veil.model.wire.placement.holdings import ShardEnd
 from veil.model.wire.placement.renewals import RENEWALS_MAX
 from veil.model.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, Open, RenewReply
 from veil.secrecy.placement import reasons
@@ -458,7 +457,7 @@ class Holdings:
         term = self.local.ranking.term()
         return [end for end in ends if asker in self.local.ranking.coordinators(Shard(end.shard), term)]
 
-    def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
+    def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HeldRecords:
         """Returns what this node holds in the shards that ``asker`` coordinates. It omits shards that it is not sure of yet."""
         covered = list[ShardEnd]()
         records: list[StatusRecord] = []
@@ -478,9 +477,7 @@ class Holdings:
                 for key, binding in held.items():
                     if not binding.bound:
                         self._progress[key].denied = True
-        if self.local.peer_has(asker, compatibility.STATUS_RECORDS):
-            return HeldRecords(shards=tuple(covered), records=tuple(records))
-        return HoldingsAnswer(shards=tuple(covered), renewals=tuple(self.local.sign(record.report) for record in records))
+        return HeldRecords(shards=tuple(covered), records=tuple(records))
 
     def _is_searched_for(self, key: ReplicaKey, shard: Shard) -> bool:
         """True if an append that this node has seen may have the leaf of a reservation."""

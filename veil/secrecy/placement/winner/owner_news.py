@@ -6,9 +6,8 @@ News to all coordinators would tell guests when the owner's replicas end, and wo
 from collections.abc import Callable
 
 from veil.base.types import Figures, ObjectId, ReplicaKey
-from veil.model.wire import compatibility
 from veil.model.wire.placement.rounds import Open
-from veil.model.wire.placement.waiting import RoomFor, TryAgain
+from veil.model.wire.placement.waiting import RoomFor
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.rules.eligibility import find_workload
@@ -54,7 +53,7 @@ class OwnerNews:
         self._asked = {}
         self._has_news = False
         return [
-            self.local.send(peer, RoomFor(object_id=workload) if self.local.peer_has(peer, compatibility.SHARES) else TryAgain())
+            self.local.send(peer, RoomFor(object_id=workload))
             for workload in waiting
             for peer in self.local.acting_for(shard_of(workload))
         ]

@@ -67,7 +67,7 @@ def test_the_proof_outlasts_a_restart_of_all_nodes():
 @pytest.mark.parametrize("pause_s", [0, 5])
 def test_replicas_of_an_older_release_stay_when_the_least_version_is_raised(pause_s):
     def is_older(node):
-        node.core.local.peer_has = lambda peer, feature: False
+        node.core.holders.endorse = list
 
     world = cluster(FIRST_HAND.since, customise=is_older)
     before = settle(world)

@@ -84,14 +84,11 @@ def test_a_selection_with_too_few_strangers_runs_on_the_own_node_and_asks_no_str
     assert {tuple(asked) for asked in world.asked_about(web)} == {(0,)}
 
 
-@pytest.mark.parametrize(("is_updated", "nodes"), [(True, [1]), (False, [])])
-def test_under_an_older_least_version_that_needs_only_an_updated_committee(is_updated, nodes):
+def test_that_needs_no_least_version():
     use_up_allowance(world := LendingWorld(NO_SHARES, policy=AS_BEFORE, least=compatibility.FIRST_HAND.since))
-    for node in world.nodes:
-        node.core.local.says_it_has = lambda peer, feature: is_updated
     web = world.submit(1, "web", 1)
     world.pass_s(15)
-    assert (world.nodes_of(web), [1] in world.asked_about(web)) == (nodes, is_updated)
+    assert (world.nodes_of(web), [1] in world.asked_about(web)) == ([1], True)
 
 
 def test_a_coordinator_cannot_pass_one_stranger_off_as_an_own_node(monkeypatch):

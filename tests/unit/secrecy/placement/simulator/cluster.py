@@ -142,7 +142,6 @@ class Member:
             reports=self.reports,
         )
         self.service.set_epoch(parts_of(cluster.key_epoch, self.peer, cluster.encoding))
-        self.service.local.says_it_has = lambda peer, feature: cluster.is_updated
         await self.service.start()
         self.controller = asyncio.create_task(self._control())
 
@@ -190,9 +189,8 @@ class Member:
 
 
 class Cluster:
-    def __init__(self, tmp_path, *, nodes=3, threshold=2, settings=SETTINGS, capacity=NODE, encoding=None, is_updated=True):
-        """Unless ``is_updated``, each node takes the others for nodes of 0.8.0."""
-        self.encoding, self.is_updated = encoding, is_updated
+    def __init__(self, tmp_path, *, nodes=3, threshold=2, settings=SETTINGS, capacity=NODE, encoding=None):
+        self.encoding = encoding
         self.ledger = Ledger(ADMIN, acl=False)
         self.network = FakeNetwork()
         self.settings, self.capacity = settings, capacity

@@ -7,6 +7,7 @@ import pytest
 from tests.unit.secrecy.placement.simulator.doubles import Reports, use_cheap_signatures
 from tests.unit.secrecy.placement.simulator.nodes import NODE, NoFaults, seeds
 from tests.unit.secrecy.placement.simulator.world import World
+from veil.model.wire.codec import encode
 from veil.model.wire.compatibility import STATUS_RECORDS
 from veil.model.wire.peers.status import StatusDetails, StatusRecord
 from veil.model.wire.placement.rounds import InstanceStatus, PendingReason
@@ -139,14 +140,14 @@ def test_a_sender_fills_only_its_own_room(monkeypatch):
 
 
 @pytest.mark.long(in_ci=True)
-@pytest.mark.parametrize("is_updated", [True, False])
-def test_the_queue_is_a_field_and_a_sentence_only_for_older_nodes(is_updated):
+def test_the_queue_is_a_field_and_a_sentence_only_in_a_signed_report():
     world, queued = Reporting(capacity=replace(NODE, cpu_milli=0)), set()
     world.home.core.statuses.on_waiting = lambda key, is_queued: queued.add((key.replica, is_queued))
     coordinator = next(node for node in world.nodes if node.core.coordinator.shards.is_acting(shard_of(world.key.object_id)))
-    coordinator.core.local.peer_has = lambda peer, feature: is_updated
     by_field = Show(world.key._replace(replica=1), InstanceStatus(phase="Pending"), is_queued=True)
     by_words = Show(world.key._replace(replica=2), InstanceStatus(phase="Pending", message=IN_QUEUE))
     world.perform(coordinator, coordinator.core._report_locally([by_field, by_words]))
     world.pass_s(0.5)
-    assert queued >= {(1, is_updated), (2, not is_updated)}
+    signed = coordinator.core.local.sign(PendingReason(*world.key._replace(replica=3), by_words.status))
+    world.home.core.receive_pending(coordinator.core.local.peer, encode(signed))
+    assert queued >= {(1, True), (2, False), (3, True)}

@@ -9,7 +9,7 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.fhe import FakeEncryptor
-from tests.unit.secrecy.placement.simulator.doubles import CLUSTER, GIB, SimpleCapacity, Workload, parts_of
+from tests.unit.secrecy.placement.simulator.doubles import GIB, SimpleCapacity, Workload, parts_of
 from tests.unit.secrecy.placement.simulator.table import NODE, SMALL, Asked, body_of
 from tests.unit.secrecy.placement.winner.winning_node import KEEP, Winner, bound_winner
 from veil.base.types import Figures, RoundId
@@ -25,11 +25,9 @@ from veil.model.wire.placement.rounds import (
     Inputs,
     Leaf,
     Offer,
-    Renew,
     RenewReply,
     Telemetry,
 )
-from veil.model.wire.signed import open_signed
 from veil.secrecy.fhe.encoding import default_encoding
 from veil.secrecy.objects.sealing import EpochKeys, Homes, seal_parts
 from veil.secrecy.objects.split import ObjectParts
@@ -398,11 +396,8 @@ def test_renewals_go_to_all_ranks_and_homes_at_a_cadence(table, winner):
 
 def test_a_coordinator_is_told_what_is_held_once_all_appends_were_looked_through(table, winner):
     def told(asker, sequence):
-        winner.local.peer_has = lambda peer, feature: False
         answer = winner.holdings.answer_roll_call(asker, [ShardEnd(shard=table.shard, sequence=sequence)])
-        held = [open_signed(signed, CLUSTER, Renew, by=winner.local.peer).bound.leaf for signed in answer.renewals]
-        winner.local.peer_has = lambda peer, feature: True
-        assert [record.report.bound.leaf for record in winner.holdings.answer_roll_call(asker, answer.shards).records] == held
+        held = [record.report.bound.leaf for record in answer.records]
         return [end.sequence for end in answer.shards], held
 
     assert told(winner.coordinator, 0) == ([0], [])
