@@ -4,31 +4,24 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from veil.base.types import Obj
-from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.datasets import datasets_of
 from veil.model.manifest.references import references
 from veil.model.store.objects import ObjectStore
-from veil.model.wire.compatibility import OBJECT_UPDATES, release_of
 
 
 def unreached_by(changed: Obj, store: ObjectStore) -> Iterator[str]:
     """Yields one warning at most."""
     namespace = changed["metadata"]["namespace"]
     kind_and_name = (changed["kind"], changed["metadata"]["name"])
-    versions = {node["metadata"]["name"]: dig(node, ["status", "version"]) for node in store.list("Node")}
-    older = {name for name, version in versions.items() if version and not OBJECT_UPDATES.is_in(release_of(version))}
-    on_older = {pod["spec"]["workload"] for pod in store.list("Instance", namespace) if dig(pod, ["status", "node"]) in older}
     names = []
     for workload in store.list("Workload", namespace):
         name = workload["metadata"]["name"]
         template = workload["spec"].get("template") or {}
         with suppress(KeyError, TypeError, AttributeError):  # another member's node may have written any template
-            if (name in on_older or datasets_of(template)) and any(
-                reference[:2] == kind_and_name for reference in references(template)
-            ):
+            if datasets_of(template) and any(reference[:2] == kind_and_name for reference in references(template)):
                 names.append(name)
     if names:
         yield (
-            f"pods with a dataset, or on a node before {OBJECT_UPDATES.version}, keep the old value: "
+            "pods with a dataset keep the old value: "
             f"run `veil rollout restart` for {', '.join(names[:10])}{' and more' if names[10:] else ''}"
         )

@@ -14,7 +14,7 @@ from veil.cluster.chain.endpoints import finality
 from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid, Untrusted
 from veil.model.manifest.values.conditions import StatusCondition, conditions_of
-from veil.model.wire.compatibility import release_of
+from veil.model.wire.compatibility import OLDEST_PEER, release_of, version_text
 from veil.model.wire.released import sentences
 
 ADVICE = {
@@ -269,7 +269,7 @@ def _check_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckRes
 
 
 def _check_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Warns if the members that were heard run different versions."""
+    """Warns if the members that were heard run different versions, and says which of them are too old for this one."""
     by_version: dict[str, list[str]] = {}
     for node in members:
         if version := (node.get("status") or {}).get("version"):
@@ -277,7 +277,10 @@ def _check_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
     if len(by_version) > 1:
         versions = sorted(by_version, key=release_of)
         message = "; ".join(f"{version} on {', '.join(sorted(by_version[version]))}" for version in versions)
-        yield CheckResult("Versions", Level.WARN, message, "they work together; update the older ones, one after the other")
+        hint = "they work together; update the older ones, one after the other"
+        if release_of(versions[0]) < OLDEST_PEER < release_of(versions[-1]):
+            hint = f"nodes before {version_text(OLDEST_PEER)} do not work beside {versions[-1]}: stop them, and update them now"
+        yield CheckResult("Versions", Level.WARN, message, hint)
 
 
 def _conditions(node: Obj) -> dict[str, StatusCondition]:

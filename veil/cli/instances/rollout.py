@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.older_nodes import as_known_to
 from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, parse_duration
 from veil.client.command_line.examples import examples
 from veil.client.command_line.groups import CommandGroup
@@ -112,7 +111,7 @@ def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, n
         for name in _workloads(words):
             revisions = _revisions(client, name, where)
             revision, workload = rolled_back(client.get(WORKLOADS, name, where), revisions, to_revision)
-            client.update(WORKLOADS, as_known_to(client, workload))
+            client.update(WORKLOADS, workload)
             click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {revision}")
 
 

@@ -9,7 +9,6 @@ from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.objects.public_views import print_public
-from veil.cli.older_nodes import as_known_to
 from veil.client.command_line.connection import NodeConnection, namespace_option, selector_option
 from veil.client.command_line.examples import examples
 from veil.client.command_line.output import dump, print_warning, without_notes
@@ -137,10 +136,9 @@ class _ApplyRun:
         if id(obj) not in self._objects_before and not self._output:  # only the words "created" and "unchanged" need it
             self._objects_before[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         try:
-            compatible = as_known_to(client, obj)
             with at_its_line(manifest):
                 after = client.apply(
-                    resource, compatible, manager=MANAGER, force=self._force, dry_run=self._is_dry, written_as=manifest.written_as
+                    resource, obj, manager=MANAGER, force=self._force, dry_run=self._is_dry, written_as=manifest.written_as
                 )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error

@@ -7,7 +7,6 @@ import click
 from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
-from veil.cli.older_nodes import as_known_to
 from veil.client.command_line.comparing import DIFFERENT, Comparing, show
 from veil.client.command_line.connection import NodeConnection, namespace_option
 from veil.client.command_line.output import dump
@@ -67,10 +66,9 @@ def diff(
         before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         _require_whole(before)
         try:
-            compatible = as_known_to(client, obj)
             with at_its_line(manifest):
                 after = client.apply(
-                    resource, compatible, manager=MANAGER, force=force_conflicts, dry_run=True, written_as=manifest.written_as
+                    resource, obj, manager=MANAGER, force=force_conflicts, dry_run=True, written_as=manifest.written_as
                 )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error

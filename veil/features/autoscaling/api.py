@@ -1,7 +1,5 @@
 """A write to a workload leaves the number of replicas to its autoscaler, and warns a client that sets the number anyway."""
 
-from collections.abc import Iterable
-
 from veil.api.extension import ApiExtension, WriteHooks
 from veil.api.kinds import Kind
 from veil.base.types import Obj
@@ -10,8 +8,6 @@ from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.autoscalers import KIND, scaling
 from veil.model.manifest.withheld import withheld_from
 from veil.model.store.objects import ObjectStore
-from veil.model.wire import compatibility
-from veil.model.wire.compatibility import release_of
 
 
 def autoscaling_api(store: ObjectStore) -> ApiExtension:
@@ -29,8 +25,6 @@ class _ScaledWrites(WriteHooks):
     def warn_of_change(self, kind: Kind, sent: Obj, new: Obj, live: Obj | None) -> None:
         if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
             warn_of_count(sent, new, self._store)
-        if kind.stored == KIND:
-            warn_of_homes(new["metadata"]["namespace"], self._store)
 
     def warn_of_apply(self, kind: Kind, applied: Obj, live: Obj) -> None:
         if kind.scales:
@@ -63,16 +57,3 @@ def warn_of_count(written: Obj, workload: Obj, store: ObjectStore) -> None:
             f"spec.replicas overwrites the number that {KIND} {name} sets: "
             "remove it from the manifest, and change the autoscaler's minReplicas and maxReplicas instead"
         )
-
-
-def warn_of_homes(namespace: str, store: ObjectStore) -> None:
-    """Warns if every home node of ``namespace`` reports a release that does not know autoscalers."""
-    homes = dig(store.find("Namespace", "", namespace), ["spec", "homePeers"]) or ()
-    versions = {dig(node, ["status", "peerID"]): dig(node, ["status", "version"]) for node in store.list("Node")}
-    if homes and _are_older(versions.get(home) for home in homes):
-        least = compatibility.AUTOSCALERS.version
-        remark(f"nothing is scaled yet: update one of the home nodes of namespace {namespace} to {least} or later")
-
-
-def _are_older(versions: Iterable[str | None]) -> bool:
-    return all(version and not compatibility.AUTOSCALERS.is_in(release_of(version)) for version in versions)

@@ -22,7 +22,6 @@ from veil.features.kubernetes_member.namespace import KubernetesNamespace
 from veil.host.agent.volumes.directories import CLAIMS
 from veil.model.store.deleted_claims import deleted_claims
 from veil.model.store.names import object_of
-from veil.model.wire import compatibility
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.objects import KINDS, namespace_id
 from veil.model.wire.policy import least_version_in
@@ -90,7 +89,6 @@ def _make_jobs(local: LocalResources, state: ClusterState, replicas: PlacementAn
 
 def _make_supervision(local: LocalResources, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
     store = state.store
-    acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     orders = BackupOrders(
         store,
         state.mesh,
@@ -102,7 +100,7 @@ def _make_supervision(local: LocalResources, state: ClusterState, writer: ChainW
     )
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
     context = BackupContext(
-        acts=acts,
+        acts=state.acting.acts,
         place=place_of(local.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
     )
@@ -111,10 +109,15 @@ def _make_supervision(local: LocalResources, state: ClusterState, writer: ChainW
 
 
 def _make_leftovers(local: LocalResources, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
-    acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     held = partial(_held_claims, state)
     return BackupLeftovers(
-        state.store, local.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held, has_read=state.reader.has_read
+        state.store,
+        local.clock,
+        acts=state.acting.acts,
+        apply=writer.apply,
+        delete=writer.delete,
+        held=held,
+        has_read=state.reader.has_read,
     )
 
 

@@ -13,7 +13,7 @@ BACKUP = "backup/2"
 """This protocol answers a BackupOrder or a BackupStop with a BackupAnswer."""
 
 OLD_BACKUP = "backup/1"
-"""This protocol answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
+"""This protocol answers a BackupOrder with a BackupProgress. A node of 0.9.0 uses it until it knows the receiver's release."""
 
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400

@@ -21,9 +21,7 @@ from veil.features.usage.report import Record, read_record, rows_of
 from veil.features.usage.statements import LenderStatements
 from veil.model.store.journal.amounts import DAY_MS, SECOND_MS
 from veil.model.store.rows import NodeRow
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.presence import knows
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
@@ -160,11 +158,8 @@ class UsageCapability(Capability):
         return departures
 
     def _describe_gap(self, machine: PeerId, counted_ms: int) -> Obj:
-        metadata = next((member.metadata for member in self._state.mesh.members() if member.peer == machine), b"")
         if not self._state.view.access.is_member(machine):
             why = "it has left the cluster with its record"
-        elif metadata and not knows(compatibility.GUEST_RECORDS, metadata):
-            why = f"it counts nothing until its operator updates it to {compatibility.GUEST_RECORDS.version}"
         else:
             why = "it does not answer, or has just started; ask again when it is back"
         counted = rfc3339(counted_ms / SECOND_MS) if counted_ms else None

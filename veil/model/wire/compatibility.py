@@ -13,6 +13,9 @@ Release = tuple[int, int, int]
 
 ANY_VERSION: Release = (0, 0, 0)
 
+OLDEST_PEER: Release = (0, 9, 0)
+"""Nodes run beside the release before theirs, and beside no older one. The least version and stored data can be of any age."""
+
 
 def release_of(version: str) -> Release:
     """Returns ``version`` without what follows its three numbers; zeros for one that has none."""
@@ -49,7 +52,6 @@ ORGANISATIONS = ReleaseFeature((0, 4, 0))  # majorities and allowances count org
 
 SEALED_MARKS = ReleaseFeature((0, 5, 0))  # each candidate opens its own mark
 
-AUTOSCALERS = ReleaseFeature((0, 6, 0))
 BACKUPS = ReleaseFeature((0, 6, 0))
 PLACEMENT_RULES = ReleaseFeature((0, 6, 0))  # together, apart, node affinities, architectures and datasets
 SIGNED_IMAGES = ReleaseFeature((0, 6, 0))
@@ -64,7 +66,6 @@ NAMESPACE_LIVES = ReleaseFeature((0, 8, 0))  # a namespace is told apart from a 
 NOTICES = ReleaseFeature((0, 8, 0))  # a weaker limit waits
 OWN_CIRCUITS = ReleaseFeature((0, 8, 0))  # evaluators run their release's circuits, and need no compiled code in an epoch
 POD_ADDRESSES = ReleaseFeature((0, 8, 0))  # each node has a block of the Pod network
-ROLES = ReleaseFeature((0, 8, 0))  # nodes share their organisation's roles, and name the user of a session
 ROUND_ADMISSION = ReleaseFeature((0, 8, 0))  # the committee admits a round before it opens
 SINGLE_RUNS = ReleaseFeature((0, 8, 0))  # the committee remembers who held a replica that runs at most once
 SHARED_METADATA = ReleaseFeature((0, 8, 0))  # home nodes share annotations, and honour finalizers and owner references
@@ -78,15 +79,11 @@ BARRED_VALIDATORS = ReleaseFeature((0, 9, 0))  # a block of the members' chain b
 RARE_BLOCKS = ReleaseFeature((0, 9, 0))  # an idle members' chain rests for minutes
 CENTRED_EPOCHS = ReleaseFeature((0, 9, 0))  # key epochs of revision 2
 CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name a block of the members' chain
-DISRUPTION_BUDGETS = ReleaseFeature((0, 9, 0))  # a node reads budgets, and gives draining nodes their turns
-OBJECT_UPDATES = ReleaseFeature((0, 9, 0))  # a changed ConfigMap or Secret reaches the nodes that hold its replicas
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
 EVERY_NODE_WORK = ReleaseFeature((0, 9, 0))  # work that ends runs once on each node
-EPHEMERAL_CONTAINERS = ReleaseFeature((0, 9, 0))  # a host adds a container to a running replica
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 POD_RULES = ReleaseFeature((0, 9, 0))  # a template has Kubernetes' names, variables and shared namespaces
 GPU_WISHES = ReleaseFeature((0, 9, 0))  # a workload names the vendor, model and memory of its GPUs
-GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
 HIDDEN_NAMES = ReleaseFeature((0, 9, 0))  # the chain has the objects of a new namespace under aliases
 HOME_IMAGES = ReleaseFeature((0, 9, 0))  # a holder fetches a namespace's loaded images from its home nodes
 SMALL_MEMBERS = ReleaseFeature((0, 9, 0))  # a node can be small: it does no work for the cluster

@@ -11,7 +11,6 @@ from collections import defaultdict
 from veil.base.types import NamespaceId, PeerId, ReplicaKey
 from veil.cluster.mesh.ports import Handler
 from veil.errors import VeilError
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.placement.moves import MOVE_TURNS, TURNS_MAX, MoveVerdict, TurnsAnswer, TurnsQuestion
 from veil.node.moves.judge import anchored_budgets
@@ -55,11 +54,10 @@ class TurnRequests:
     def _judge_of(self, key: ReplicaKey) -> PeerId | None:
         acting = self._state.acting
         ranking = self._local.ranking
-        home = acting.of(key.namespace_id, compatibility.DISRUPTION_BUDGETS)
+        home = acting.of(key.namespace_id)
         if home is not None or self._needs_home(key):
             return home
-        coordinator = acting.among(ranking.coordinators(shard_of(key.object_id), ranking.term()))
-        return coordinator and acting.among([coordinator], compatibility.DISRUPTION_BUDGETS)
+        return acting.among(ranking.coordinators(shard_of(key.object_id), ranking.term()))
 
     def _needs_home(self, key: ReplicaKey) -> bool:
         return key not in self._draining.under_notice and bool(anchored_budgets(self._state.projection, key.namespace_id))

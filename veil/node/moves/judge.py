@@ -25,7 +25,6 @@ from veil.model.rollout.state import RUNNING
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.names import object_of
 from veil.model.store.projection import Projection
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import KINDS, namespace_id
 from veil.model.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuestion
@@ -70,7 +69,7 @@ class TurnJudge:
             ReplicaKey(ObjectId(workload_id), Generation(generation), replica)
             for workload_id, generation, replica in question.replicas
         ]
-        is_acting = self._state.acting.of(question.namespace, compatibility.DISRUPTION_BUDGETS) == self._peer
+        is_acting = self._state.acting.of(question.namespace) == self._peer
         leaves = {}
         for key in keys:
             holder, _ = self._holders.places_of(key.object_id).get(key, (None, None))

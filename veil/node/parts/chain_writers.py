@@ -77,7 +77,7 @@ def make_chain_writers(
         reach_head=state.follower.reach_head,
     )
     writer = _writer(local, state, keys, replicas, channel)
-    claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh, acting=acting)
+    claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh)
     replica_counts = ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply)
     return ChainWriters(
         channel=channel,

@@ -24,7 +24,6 @@ from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.host.agent.ports import SessionSource
 from veil.host.runtime.ports import ExecSession
-from veil.model.wire import compatibility
 from veil.model.wire.codec import Message, decode, decode_one_of, encode
 from veil.model.wire.peers.execs import (
     ERROR_MAX_CHARS,
@@ -40,7 +39,6 @@ from veil.model.wire.peers.execs import (
     PortOpen,
     RestartOne,
 )
-from veil.model.wire.presence import knows
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import replica_of
 from veil.node.peers.shares import MemberSlots
@@ -136,7 +134,7 @@ class MeshExecs:
             command=tuple(command),
             tty=tty,
         )
-        await _ask(self._mesh, peer, OPEN, self._wrap_with_user(question, user, peer))
+        await _ask(self._mesh, peer, OPEN, _with_user(question, user))
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
@@ -151,7 +149,7 @@ class MeshExecs:
         question = PortOpen(
             session=self._random.bytes(16), object_id=key.object_id, generation=key.generation, replica=key.replica, port=port
         )
-        await _ask(self._mesh, peer, PORT, self._wrap_with_user(question, user, peer))
+        await _ask(self._mesh, peer, PORT, _with_user(question, user))
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
@@ -167,7 +165,7 @@ class MeshExecs:
             replica=key.replica,
             grace_s=grace_s,
         )
-        await _ask(self._mesh, peer, RESTART, self._wrap_with_user(question, user, peer))
+        await _ask(self._mesh, peer, RESTART, _with_user(question, user))
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
@@ -177,12 +175,7 @@ class MeshExecs:
         if peer == self._identity.peer_id:
             await self._sessions.add_ephemeral(key, container)
             return
-        feature = compatibility.EPHEMERAL_CONTAINERS
-        if any(member.peer == peer and not knows(feature, member.metadata) for member in self._mesh.members()):
-            raise InvalidInput(f"the pod's node runs a release before {feature.version}", hint="use `kubectl exec`")
-        await _ask(
-            self._mesh, peer, EPHEMERAL, self._wrap_with_user(EphemeralAdd(*key, msgspec.json.encode(container)), user, peer)
-        )
+        await _ask(self._mesh, peer, EPHEMERAL, _with_user(EphemeralAdd(*key, msgspec.json.encode(container)), user))
 
     async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
         """Attaches to an ephemeral container's program. Raises as :meth:`open_exec` does."""
@@ -191,7 +184,7 @@ class MeshExecs:
         if peer == self._identity.peer_id:
             return await self._sessions.attach(key, container)
         question = AttachOpen(self._random.bytes(16), *key, container)
-        await _ask(self._mesh, peer, ATTACH, self._wrap_with_user(question, user, peer))
+        await _ask(self._mesh, peer, ATTACH, _with_user(question, user))
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def _host_of(self, instance: Obj, protocol: str) -> PeerId:
@@ -201,12 +194,6 @@ class MeshExecs:
             return own
         self._access.check(protocol, own, replica_of(instance).namespace_id)
         return (await self._holders.require(instance)).peer
-
-    def _wrap_with_user(self, question: Message, user: str, peer: PeerId) -> Message:
-        """Returns the question with its user's name, if there is one and ``peer`` can read it."""
-        if user and any(member.peer == peer and knows(compatibility.ROLES, member.metadata) for member in self._mesh.members()):
-            return ForUser(user=user[:USER_MAX_CHARS], question=encode(question))
-        return question
 
     async def close(self) -> None:
         """Ends all sessions that are served."""
@@ -434,3 +421,8 @@ class _RemoteSession:
                 await _ask(self._mesh, self._peer, INPUT, message)
             except NotFound:
                 log.debug("a session has ended before its input")
+
+
+def _with_user(question: Message, user: str) -> Message:
+    """Returns the question with its user's name, if there is one."""
+    return ForUser(user=user[:USER_MAX_CHARS], question=encode(question)) if user else question

@@ -18,10 +18,8 @@ from veil.cluster.mesh.ports import Mesh
 from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler
 from veil.errors import Forbidden, NotFound, VeilError
 from veil.host.agent.ports import SessionSource
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
-from veil.model.wire.presence import knows
 from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
 from veil.node.peers.shares import MemberSlots
 from veil.secrecy.access.access import Access
@@ -75,17 +73,13 @@ class MeshLogs:
         else:
             if not self._is_sibling(peer):
                 self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
-            protocol = OPEN_FOR_SITE if options.for_site and self._serves_this_site(peer) else OPEN
+            protocol = OPEN_FOR_SITE if options.for_site and self._is_sibling(peer) else OPEN
             pieces = self._read_remote(peer, protocol, log_open(self._random.bytes(16), key, options))
         async for piece in pieces:
             yield piece
 
     def _is_sibling(self, peer: PeerId) -> bool:
         return self._access.are_siblings(self._identity.peer_id, peer)
-
-    def _serves_this_site(self, peer: PeerId) -> bool:
-        members = self._mesh.members() if self._is_sibling(peer) else ()
-        return any(member.peer == peer and knows(compatibility.GUEST_RECORDS, member.metadata) for member in members)
 
     async def _read_remote(self, peer: PeerId, protocol: str, question: LogOpen) -> AsyncIterator[bytes]:
         answer = await self._mesh.request(peer, protocol, encode(question), deadline_s=DEADLINE_S)

@@ -155,6 +155,6 @@ class ClaimPlaces:
             )
             if held != list(restoring_of(workload)):
                 change[RESTORING] = held
-            if not goes_by_claims(workload) and not self._writer.obstacle(workload["metadata"]["namespace"]):
+            if not goes_by_claims(workload) and not self._writer.obstacle():
                 change[BY_CLAIMS] = True
         return {**workload, "status": {**(workload.get("status") or {}), **change}} if change else None

@@ -13,10 +13,8 @@ from veil.base.types import Clock, PeerId
 from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.cluster.mesh.serving import AdmittedRequest, RefusalReply
 from veil.errors import LimitExceeded, VeilError, WireInvalid
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.peers.roles import RolesAnswer, RolesQuestion
-from veil.model.wire.presence import knows
 from veil.secrecy.access.role_book import RoleBook
 
 log = logging.getLogger(__name__)
@@ -62,11 +60,6 @@ class RoleSharing:
         self._began_s = min(self._began_s, now_s)
         self.book.forget_ended()
         others = self._others()
-        others -= {
-            member.peer
-            for member in members
-            if member.peer in others and member.metadata and not knows(compatibility.ROLES, member.metadata)
-        }
         present = others & {member.peer for member in members if member.state in (PeerState.ALIVE, PeerState.SUSPECT)}
         self._due_s = {peer: due_s for peer, due_s in self._due_s.items() if peer in present and due_s > now_s}
         due = [peer for peer in present if peer not in self._due_s or self._announced.get(peer) != self.book.write_count]

@@ -9,7 +9,6 @@ from veil.errors import VeilError
 from veil.model.manifest.references import values_of
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.rows import ObjectRow
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.updates import OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.model.wire.placement.rounds import Renew
@@ -57,7 +56,7 @@ class UpdateFetcher:
 
     def _homes(self, namespace: NamespaceId) -> list[PeerId]:
         homes = self._state.view.access.homes(namespace)
-        return [home for home in homes if self._state.acting.among([home], compatibility.OBJECT_UPDATES)]
+        return [home for home in homes if self._state.acting.among([home])]
 
     async def _fetch_all(self, namespace: NamespaceId) -> None:
         lacking = {key: rows for key, rows in self._updated.missing_values().items() if key.namespace_id == namespace}

@@ -15,7 +15,6 @@ from veil.errors import VeilError
 from veil.model.manifest.references import Objects, changeable_references, sealed_generation
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.names import find_stored
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import KINDS
 from veil.model.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
@@ -121,7 +120,7 @@ class KeyGiver:
         namespaces = {
             namespace_of(row.object_id) for kind in ("ConfigMap", "Secret") for row in state.projection.objects(KINDS[kind])
         }
-        ours = {namespace for namespace in namespaces if state.acting.of(namespace, compatibility.OBJECT_UPDATES) == self._peer}
+        ours = {namespace for namespace in namespaces if state.acting.of(namespace) == self._peer}
         rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
         return [workload for row in rows if (workload := find_workload(state.view, row.object_id)) and not workload.has_ended]
 

@@ -10,9 +10,8 @@ waiting.
 
 This is no lock. Two nodes may act for a moment, and the registry then accepts one write for each generation.
 
-Some work narrows the choice and keeps the order. Autoscalers and backups need a release that knows them, demands and resealing a
-node that holds the key, and certificates a node that the namespace's owner operates. The state channel has its own rule, because
-members that are no home nodes also settle it.
+Some work narrows the choice and keeps the order. Demands and resealing need a node that holds the key, and certificates a node
+that the namespace's owner operates. The state channel has its own rule, because members that are no home nodes also settle it.
 """
 
 from collections.abc import Callable, Iterable
@@ -24,9 +23,7 @@ from veil.cluster.mesh.ports import Member, Mesh, PeerState
 from veil.cluster.mesh.swim.roster import accusers_for_death
 from veil.model.manifest.withheld import withheld_from
 from veil.model.store.projection import Projection
-from veil.model.wire.compatibility import ReleaseFeature
 from veil.model.wire.objects import KINDS, namespace_id
-from veil.model.wire.presence import knows
 
 UNHEARD_MAX_S = 60.0
 """How long a node waits for a home node of which no member has heard: twice the time that SWIM gives a member to start."""
@@ -55,24 +52,18 @@ class ActingHome:
         """Caches the mesh's last list of members, and the same by peer, because loops ask once for each of their objects."""
         self._aside: set[PeerId] = set()
 
-    def of(self, namespace: NamespaceId, needs: ReleaseFeature | None = None) -> PeerId | None:
-        """Returns the home node that acts now; None while none is alive that has the feature ``needs``."""
-        return self.among(self._projection.namespace(namespace).homes, needs)
+    def of(self, namespace: NamespaceId) -> PeerId | None:
+        """Returns the home node that acts now; None while none is alive."""
+        return self.among(self._projection.namespace(namespace).homes)
 
-    def among(self, homes: Iterable[PeerId], needs: ReleaseFeature | None = None) -> PeerId | None:
-        """Returns the node that acts where only ``homes`` can, such as those that hold a key.
-
-        This node counts as having the feature ``needs``, and so does a member that has not been heard from yet.
-        """
+    def among(self, homes: Iterable[PeerId]) -> PeerId | None:
+        """Returns the node that acts where only ``homes`` can, such as those that hold a key."""
         if (members := self._mesh.members()) != self._members[0]:
             self._members = members, {member.peer: member for member in members}
             self._aside = standing_aside(members)
         for peer in sorted(homes, key=lambda home: home in self._aside):
             member = self._members[1].get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
-            is_silent = _is_unheard(member) and not member.metadata
-            if self._is_alive(member) and (
-                peer == self._mesh.peer_id or is_silent or needs is None or knows(needs, member.metadata)
-            ):
+            if self._is_alive(member):
                 return peer
         return None
 
@@ -82,9 +73,9 @@ class ActingHome:
         peer = self.of(namespace)
         return record.since_s if record is not None and peer is not None and record.peer == peer else None
 
-    def acts(self, name: str, needs: ReleaseFeature | None = None) -> bool:
+    def acts(self, name: str) -> bool:
         """True if this node acts now for the namespace that is called ``name``."""
-        return self.of(namespace_id(name), needs) == self._mesh.peer_id
+        return self.of(namespace_id(name)) == self._mesh.peer_id
 
     def acts_on(self, obj: Obj) -> bool:
         """True if this node can read ``obj``, acts for its namespace, and has called ``on_change`` since it began to.

@@ -6,7 +6,6 @@ from collections.abc import Awaitable, Callable
 from veil.base.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import VeilError
-from veil.model.manifest import autoscalers
 from veil.model.manifest.references import gather_contents, lacks_variable, missing_references, references, replaced_claims
 from veil.model.manifest.schemas import HOMES_KINDS
 from veil.model.manifest.withheld import withheld_from
@@ -17,15 +16,12 @@ from veil.model.store.names import find_stored
 from veil.model.store.objects import ObjectStore
 from veil.model.store.projection import Projection
 from veil.model.store.rows import ObjectRow
-from veil.model.wire import compatibility
 from veil.model.wire.objects import KINDS
 from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.contents import Contents
 
 log = logging.getLogger(__name__)
-
-_LATER_KINDS = {autoscalers.KIND: compatibility.AUTOSCALERS, "PodDisruptionBudget": compatibility.DISRUPTION_BUDGETS}
 
 
 class Resealing:
@@ -111,7 +107,6 @@ class Resealing:
             self._readable[row.object_id] = (digest, homes)
             return
         live = find_stored(self._store, envelope)
-        feature = _LATER_KINDS.get(envelope.kind)
-        acting_home = self._acting.among((home for home in homes if home in readers), feature)
+        acting_home = self._acting.among(home for home in homes if home in readers)
         if acting_home == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

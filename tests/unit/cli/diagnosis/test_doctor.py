@@ -178,6 +178,9 @@ def test_members_of_several_versions_are_named() -> None:
     assert (finding.level, finding.message) == (Level.WARN, "0.1.0 on n1, n2; 0.2.0 on n3")
     finding = told(own, a_node("n2", HERE, version="0.10.0"), a_node("n3", HERE, version="0.9.0"))["Versions"]
     assert finding.message == "0.1.0 on n1; 0.9.0 on n3; 0.10.0 on n2"
+    assert finding.todo.startswith("nodes before 0.9.0 do not work beside 0.10.0")
+    own = a_node("n1", HERE, condition("Registered"), version="0.9.0")
+    assert told(own, a_node("n2", HERE, version="0.10.0"))["Versions"].todo.startswith("they work together")
 
 
 @pytest.mark.parametrize("message", ["HeadMismatch: a gap", "DigestMismatch: another key", "Untrusted: another epoch"])

@@ -2,8 +2,7 @@
 
 from tests.doubles.api import a_workload
 from tests.unit.node.world import World
-from veil.cluster.channel.remarks import remarks_heard
-from veil.features.autoscaling.api import kept_count, warn_of_homes
+from veil.features.autoscaling.api import kept_count
 from veil.model.manifest.autoscalers import KIND
 from veil.model.manifest.withheld import WITHHELD
 
@@ -16,14 +15,3 @@ def test_a_node_that_cannot_read_an_autoscaler_keeps_the_number() -> None:
     assert kept_count(new, live, store) == {}
     store.put({**autoscaler, "metadata": {**live["metadata"], "annotations": {WITHHELD: "spec"}}, "spec": {}})
     assert kept_count(new, live, store) == {"replicas": 7}
-
-
-def test_a_namespace_with_only_older_home_nodes_is_warned_of() -> None:
-    store = World().store
-    store.put({"kind": "Namespace", "metadata": {"name": "shop"}, "spec": {"homePeers": ["a", "b"]}})
-    store.put({"kind": "Node", "metadata": {"name": "a"}, "status": {"peerID": "a", "version": "0.5.0"}})
-    for version, warnings in (("0.6.0", 0), ("0.5.1", 1)):
-        store.put({"kind": "Node", "metadata": {"name": "b"}, "status": {"peerID": "b", "version": version}})
-        with remarks_heard() as heard:
-            warn_of_homes("shop", store)
-        assert len(heard) == warnings

@@ -12,7 +12,6 @@ from tests.doubles.mesh.serving import unchecked
 from tests.unit.features.task_pools.pool_world import pod_spec
 from tests.unit.node.lying.among_liars import DATABASE, HOME, HOST, RUNNING
 from veil.api.kinds import SECRET, WORKLOAD
-from veil.api.kubernetes.unreached import unreached_by
 from veil.cluster.mesh.ports import PeerState
 from veil.model.manifest.references import gather_contents
 from veil.model.wire.codec import decode, encode
@@ -75,10 +74,6 @@ async def test_a_home_node_gives_the_key_only_to_the_holder_of_a_template_that_n
     for false in false_claims(world, claim):
         await world.send(liar, STATUS, world.batch(false))
         assert await ask(liar, OBJECT_KEYS, false) == nothing
-    see(world, world.host, PeerState.ALIVE, "0.8.0")
-    await world.node.state.reader.sync()
-    (warning,) = unreached_by(world.world.store.get("Secret", "default", "login"), world.world.store)
-    assert warning.endswith("`veil rollout restart` for shop")
     await world.apply(WORKLOAD, "shop", {"confidential": True, "template": TEMPLATE}, generation=2)
     assert await ask(world.host, OBJECT_KEYS, claim) == encode(keys)
     await world.hold(world.member, [successor := world.true_claim(world.member, SHOP, generation=2)])
@@ -134,7 +129,7 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     assert seen() == (["old"], True)
     await fetch(ObjectKeys((*old.keys, (new.keys[0][0], old.keys[0][1]))))
     assert seen() == (["old"], True)
-    see(world, world.host, PeerState.ALIVE, "0.8.0")
+    see(world, world.host, PeerState.DEAD)
     assert seen() == (["old"], False)
     see(world, world.host, PeerState.ALIVE)
     await asyncio.sleep(HOME_PATIENCE_S)

@@ -111,11 +111,10 @@ def let_others_run(world, version):
         world.world.mesh.see(machine.peer, PeerState.ALIVE, metadata=encode(Presence(version, "ByPeers")))
 
 
-@pytest.mark.parametrize(("version", "at_first"), [("0.8.0", "Moving"), ("0.9.0", "Waiting")])
-async def test_without_a_verdict_a_drain_goes_on_unless_there_is_a_budget(world, version, at_first):
-    let_others_run(world, version)
+async def test_without_a_verdict_a_drain_goes_on_unless_there_is_a_budget(world):
+    let_others_run(world, "0.9.0")
     world.host.mesh.serve(MOVE_TURNS, unchecked(AsyncMock(return_value=b"nonsense")))
-    assert await state_after_asking(world) == at_first
+    assert await state_after_asking(world) == "Waiting"
     await asyncio.sleep(UNJUDGED_MAX_S)
     assert await state_after_asking(world) == "Moving"
     await world.apply(DISRUPTION_BUDGET, "web", ALL_STAY)

@@ -15,7 +15,6 @@ from veil.errors import ContainerFailed, Forbidden, NotFound, VeilError
 from veil.host.runtime.ports import ExecSession
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
-from veil.model.wire.presence import Presence
 from veil.node.peers.execs import INPUT, NEXT, OPEN, SESSION_IDLE_S, SESSIONS_MAX, MeshExecs
 
 pytestmark = pytest.mark.looptime
@@ -91,14 +90,12 @@ def question(name: bytes = b"n" * 16) -> bytes:
     return encode(ExecOpen(session=name, object_id=HELLO, generation=1, replica=0, command=("sh",)))
 
 
-@pytest.mark.parametrize(("version", "named"), [("0.7.0", ""), ("0.8.0", "ada")])
-async def test_the_user_s_name_goes_to_a_winner_that_can_read_it(speaking: Speaking, version: str, named: str) -> None:
-    speaking.world.far.set_metadata(encode(Presence(version=version, dialled="ByPeers")))
+async def test_the_user_s_name_goes_to_the_winner(speaking: Speaking) -> None:
     instance = speaking.instance(speaking.world.other.peer_id)
     await speaking.home.open_exec(instance, container="", command=["sh"], tty=False, user="ada")
     await speaking.home.open_port(instance, 80, user="ada")
     await speaking.home.restart(instance, user="ada")
-    assert speaking.users == [named] * 3
+    assert speaking.users == ["ada"] * 3
 
 
 async def test_a_home_node_speaks_with_a_command_on_the_winner(speaking: Speaking) -> None:

@@ -88,9 +88,7 @@ class Home:
         node, self.store = self.node, self.node.store
         contents, projection = Contents(node.mesh, node.identity, node.projection), node.projection
         self.reader = ChainReader(node.store, projection, contents, node.mesh, LoopClock())
-        self.writer = ClaimWriter(
-            node.writer, store=node.store, projection=projection, contents=contents, mesh=node.mesh, acting=node.acting
-        )
+        self.writer = ClaimWriter(node.writer, store=node.store, projection=projection, contents=contents, mesh=node.mesh)
         self.verbs = verbs_of(node.store, self.writer, LoopClock(), SystemRandom())
         self.plain = verbs_of(node.store, node.writer, LoopClock(), SystemRandom())
         self.holders = ShownHolders()

@@ -11,7 +11,6 @@ from veil.base.identity import Identity
 from veil.base.types import PeerId, Secret
 from veil.cluster.mesh.ports import PeerState
 from veil.model.manifest.withheld import WITHHELD
-from veil.model.wire import compatibility
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import object_id
 from veil.model.wire.presence import Presence
@@ -72,9 +71,9 @@ def test_the_order_is_that_of_the_registry(home: SecondHome) -> None:
 
 
 def test_a_node_that_starts_takes_nothing_over(home: SecondHome) -> None:
-    assert (home.acting.of(SPACE), home.acting.of(SPACE, compatibility.AUTOSCALERS)) == (FIRST, FIRST)
+    assert home.acting.of(SPACE) == FIRST
     home.world.mesh.allow({})
-    assert (home.acting.of(SPACE), home.acting.of(SPACE, compatibility.AUTOSCALERS)) == (FIRST, FIRST)
+    assert home.acting.of(SPACE) == FIRST
 
 
 async def test_a_home_node_of_which_nobody_has_heard_is_passed_over_until_it_speaks(home: SecondHome) -> None:
@@ -106,19 +105,6 @@ def test_only_members_act_and_this_node_is_no_exception(home: SecondHome, status
         row = replace(home.world.projection.node(peer), **changes)  # type: ignore[type-var]
         home.world.write(lambda writer, row=row: writer.put_node(row))
     assert home.acting.of(SPACE) == acting
-
-
-@pytest.mark.parametrize(("version", "acting"), [("0.6.0", FIRST), ("0.5.0", HERE), ("", HERE)], ids=NAMES.get)
-def test_a_release_that_lacks_the_kind_is_passed_over_for_it(home: SecondHome, version: str, acting: PeerId) -> None:
-    home.hears(FIRST, version=version)
-    assert [home.acting.of(SPACE, needs) for needs in (compatibility.AUTOSCALERS, compatibility.BACKUPS)] == [acting, acting]
-    assert home.acting.of(SPACE) == FIRST
-
-
-def test_a_restart_of_the_mesh_does_not_make_an_older_release_able(home: SecondHome) -> None:
-    home.hears(FIRST, version="0.5.0")
-    home.world.mesh.see(FIRST, PeerState.SUSPECT, incarnation=0)
-    assert home.acting.of(SPACE, compatibility.AUTOSCALERS) == HERE
 
 
 async def test_since_when_a_node_acts_is_the_first_look_that_saw_it(home: SecondHome) -> None:

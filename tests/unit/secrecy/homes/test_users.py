@@ -114,12 +114,6 @@ async def test_all_parts_name_the_same_node(whole: Whole, situation: Callable[[W
     assert found == dict.fromkeys(found, is_here)
 
 
-async def test_an_older_release_loses_only_the_work_that_it_lacks(whole: Whole) -> None:
-    said = encode(Presence(version="0.5.0", dialled="ByPeers"))
-    whole.world.mesh.see(FIRST.peer_id, PeerState.ALIVE, incarnation=1, metadata=said)
-    assert {part for part, acts in (await acting_here(whole)).items() if acts} == {"autoscalers", "backups"}
-
-
 @pytest.mark.long(in_ci=True)
 async def test_the_controllers_list_again_when_the_node_has_read_the_chain_and_begins_to_act(whole: Whole) -> None:
     loop = next(one for one in Duties(whole.node).table if one.name == Duty.ACTING)

@@ -11,13 +11,11 @@ from tests.doubles.api import a_gitsource
 from tests.unit.secrecy.objects.world import Node, World, cluster, namespace, valid
 from veil.base.identity import peer_id_text
 from veil.base.types import Digest, Obj
-from veil.cluster.mesh.ports import PeerState
 from veil.errors import LimitExceeded, MeshUnavailable
 from veil.model.manifest.finalizers.git_sources import FINALIZER
 from veil.model.manifest.withheld import withheld_from
-from veil.model.wire.codec import decode, encode
+from veil.model.wire.codec import decode
 from veil.model.wire.objects import KINDS, Envelope, object_id
-from veil.model.wire.presence import Presence
 from veil.secrecy.objects.contents import Contents
 from veil.secrecy.objects.reader import ChainReader
 from veil.secrecy.objects.resealing import Resealing
@@ -137,29 +135,6 @@ async def test_a_new_home_node_can_read_it_once_another_has_sealed_it_anew(world
     home = await seen(world, world.nodes[2])
     assert (home["spec"]["credentials"], home["status"]["inventory"]) == ({"token": "s3cr3t"}, INVENTORY)
     assert home["metadata"]["generation"] == before["metadata"]["generation"] + 1
-
-
-async def test_an_autoscaler_is_sealed_anew_by_a_home_node_that_knows_the_kind(world: World) -> None:
-    async def shown(node: Node) -> Obj:
-        await world.settle()
-        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
-        return node.store.get("HorizontalPodAutoscaler", "default", "shop")
-
-    spec = {"scaleTargetRef": {"kind": "Workload", "name": "web"}, "maxReplicas": 3}
-    await world.first.writer.apply(valid({**a_gitsource(), "kind": "HorizontalPodAutoscaler", "spec": spec}), None)
-    await homes(world, *world.nodes)
-    older, node, new = world.nodes
-    node.mesh.see(older.identity.peer_id, PeerState.ALIVE, metadata=encode(Presence(version="0.5.0", dialled="ByPeers")))
-    assert ((await shown(node))["spec"]["maxReplicas"], (await shown(new))["spec"]) == (3, {})
-    await Resealing(
-        mesh=node.mesh,
-        projection=node.projection,
-        store=node.store,
-        contents=Contents(node.mesh, node.identity, node.projection),
-        acting=node.acting,
-        apply=node.writer.apply,
-    ).sync()
-    assert (await shown(new))["spec"]["maxReplicas"] == 3
 
 
 async def test_a_deleted_source_is_gone(world: World) -> None:

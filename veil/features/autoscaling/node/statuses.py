@@ -26,10 +26,8 @@ from veil.features.autoscaling.rules.status import news, status_of
 from veil.model.manifest.autoscalers import KIND
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore
-from veil.model.wire import compatibility
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
-from veil.model.wire.presence import knows
 from veil.node.instances.events import InstanceEvents
 from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
@@ -61,13 +59,13 @@ class AutoscalerStatuses:
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
-        return self._acting_home.acts(namespace, compatibility.AUTOSCALERS)
+        return self._acting_home.acts(namespace)
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
         return self._access.homes(namespace_id(namespace))
 
     def _acting(self, namespace: str) -> PeerId | None:
-        return self._acting_home.of(namespace_id(namespace), compatibility.AUTOSCALERS)
+        return self._acting_home.of(namespace_id(namespace))
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""
@@ -92,12 +90,8 @@ class AutoscalerStatuses:
     def _peers_to_ask(self, namespace: str) -> list[PeerId]:
         """Returns the acting home node; on that node itself the other home nodes, which may have acted while it was away."""
         acting = self._acting(namespace)
-        able = {
-            member.peer
-            for member in self._mesh.members()
-            if member.state is PeerState.ALIVE and knows(compatibility.AUTOSCALERS, member.metadata)
-        }
-        others = [peer for peer in self._homes(namespace) if peer in able and peer != self._mesh.peer_id]
+        alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
+        others = [peer for peer in self._homes(namespace) if peer in alive and peer != self._mesh.peer_id]
         return [peer for peer in others if acting in (peer, self._mesh.peer_id)]
 
     async def _fetch(self, namespace: str, peer: PeerId) -> None:

@@ -77,7 +77,7 @@ class BackupJobs:
         return AdmittedRequest(sender, order) if refusal is None else RefusalReply(encode(refusal.in_old_form()))
 
     async def _serve_old(self, request: AdmittedRequest[BackupOrder]) -> bytes:
-        """Serves a home node before 0.8.0."""
+        """Serves a home node of 0.9.0 that has not heard this node's release yet."""
         return encode(self._answer(request.sender, request.body).in_old_form())
 
     def _refusal(self, sender: PeerId, request: BackupOrder | BackupStop) -> BackupAnswer | None:

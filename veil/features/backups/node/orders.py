@@ -7,24 +7,18 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Literal
 
-from msgspec.structs import asdict
-
 from veil.base.types import Obj, PeerId, Random, public_name
 from veil.cluster.mesh.places import member_at, node_at
 from veil.cluster.mesh.ports import Mesh
-from veil.errors import Conflict, Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
-from veil.features.backups.messages import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
+from veil.errors import Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
+from veil.features.backups.messages import BACKUP, BackupAnswer, BackupOrder, BackupStop
 from veil.model.kube_rules.quantity import parse_bytes
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.kubernetes.volume_claims import size_of
 from veil.model.store.backups.records import BackedClaim
 from veil.model.store.objects import ObjectStore
-from veil.model.wire import compatibility
 from veil.model.wire.claims import address_at
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.compatibility import release_of
-from veil.model.wire.presence import knows, read_presence
-from veil.model.wire.steering import place_of
 from veil.secrecy.placement.holder import DataHolder
 
 POLL_S = 0.5
@@ -116,11 +110,11 @@ class BackupOrders:
         """Has the node at ``place`` carry the order out, and returns its last answer. Raises Refused if the job failed.
 
         Once ``is_unwanted``, the node is asked to stop. The answer then ``is_stopped``, or else the job has gone on to its end.
-        Raises Conflict, Forbidden, MeshUnavailable if that node cannot be asked.
+        Raises Forbidden, MeshUnavailable if that node cannot be asked.
         """
         silences = 0
         name = self.name_at(place)
-        may_stop = self.can_stop(place)
+        may_stop = True
         while True:
             stops = may_stop and is_unwanted()
             try:
@@ -142,23 +136,10 @@ class BackupOrders:
                     return answer
             await asyncio.sleep(POLL_S)
 
-    def can_stop(self, place: str) -> bool:
-        """True if the node at ``place`` is known to serve the protocol in which a restore can be stopped."""
-        member = member_at(self._mesh, place)
-        return member is not None and (member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata))
-
     def _require_holder(self, place: str, order: BackupOrder) -> DataHolder:
         member = member_at(self._mesh, place)
         if member is None or node_at(self._mesh, place) is None:
             raise MeshUnavailable("it is down")
-        presence = read_presence(member.metadata)
-        if (
-            member.peer != self._mesh.peer_id
-            and presence is not None
-            and not compatibility.BACKUPS.is_in(release_of(presence.release))
-        ):
-            since = compatibility.BACKUPS.version
-            raise Conflict(f"{self._name_of(member.peer)} runs a release before {since}", hint="ask its operator to update it")
         if (holder := self._holder_at(place, order.claim.namespace, order.name)) is None:
             raise Forbidden(
                 f"{self._name_of(member.peer)} is outside the organisations that may have the claim {order.name}",
@@ -171,7 +152,4 @@ class BackupOrders:
         payload = encode(request)
         if peer == self._mesh.peer_id:
             return decode(await self._serve_locally(peer, payload), BackupAnswer)
-        if isinstance(request, BackupStop) or self.can_stop(place_of(peer)):
-            return decode(await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupAnswer)
-        answer = decode(await self._mesh.request(peer, OLD_BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupProgress)
-        return BackupAnswer(**asdict(answer))
+        return decode(await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupAnswer)

@@ -100,11 +100,6 @@ class Restores:
             return replace(state, restore=replace(state.restore, unwanted=True)) if is_open else state
 
         order = self._open_order(claim)
-        if self._orders.has_node(claim) and not self._orders.can_stop(claim.place):
-            raise Conflict(
-                f"{self._orders.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
-                hint="that node keeps the data of before for seven days",
-            )
         await self._ledger.change(claim, mark_unwanted)
 
     def _open_order(self, claim: BackedClaim) -> RestoreOrder:

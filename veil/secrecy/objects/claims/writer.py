@@ -32,7 +32,6 @@ from veil.model.wire.objects import KINDS, namespace_id
 from veil.model.wire.policy import least_version_in, reads_extensible
 from veil.model.wire.presence import knows
 from veil.model.wire.steering import APART, Places, place_of
-from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims import views
 from veil.secrecy.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed_directories
@@ -55,13 +54,11 @@ class ClaimWriter:
         projection: Projection,
         contents: Contents,
         mesh: Mesh,
-        acting: ActingHome,
     ) -> None:
         self._writer = writer
         self._store = store
         self._projection = projection
         self._mesh = mesh
-        self._acting = acting
         self.release = writer.release
         self.annotate = writer.annotate
         self.defer = writer.defer
@@ -167,7 +164,7 @@ class ClaimWriter:
         If not, raises Conflict where it would ignore a claim's data.
         """
         namespace = workload["metadata"]["namespace"]
-        if not (hint := self.obstacle(namespace)):
+        if not (hint := self.obstacle()):
             return True
         placed_names = [claim["metadata"]["name"] for claim in self._store.list(KIND, namespace) if place_of_claim(claim)]
         deleted = (claim.envelope for claim in deleted_claims(self._projection) if claim.is_held)
@@ -176,18 +173,9 @@ class ClaimWriter:
             raise Conflict(f"the claim {ignored[0]} has data, and this cluster would start the replica without it", hint=hint)
         return False
 
-    def obstacle(self, namespace: str) -> str:
-        """Returns what has to happen before the namespace's StatefulSets can go by their claims; empty if they can."""
-        if not reads_extensible(self._projection.policy()):
-            return least_version_hint()
-        space_id = namespace_id(namespace)
-        if self._projection.names.fingerprint(space_id):  # no older node reads such a namespace
-            return ""
-        return (
-            ""
-            if self._acting.of(space_id) == self._acting.of(space_id, compatibility.CLAIM_OBJECTS)
-            else f"update its home nodes to {_SINCE}"
-        )
+    def obstacle(self) -> str:
+        """Returns what has to happen before StatefulSets can go by their claims; empty if they can."""
+        return "" if reads_extensible(self._projection.policy()) else least_version_hint()
 
     def finds_claims(self, place: str) -> bool:
         """True if the node at ``place`` is known to mount the directories that claims name."""
@@ -216,7 +204,7 @@ class ClaimWriter:
         users = list(workloads_using(claim, self._store)) if place_of_claim(claim) else []
         for workload in users:
             if not goes_by_claims(workload) and as_own(workload, name) == address_of(claim):
-                hint = self.obstacle(claim["metadata"]["namespace"]) or "try again in a moment"
+                hint = self.obstacle() or "try again in a moment"
                 raise Conflict(f"StatefulSet {workload['metadata']['name']} does not go by its claims yet", hint=hint)
         is_gone = await self._writer.delete(claim, waits=bool(users))
         if running := sorted(

@@ -44,7 +44,7 @@ class HomeNode:
         self.writer = ChainWriter(
             identity=node.identity, chain=node.chain, objects=founders.alpha.switch, lookups=lookups, **shared
         )
-        self.claims = ClaimWriter(self.writer, contents=contents, acting=acting, **shared)
+        self.claims = ClaimWriter(self.writer, contents=contents, **shared)
         self.reader = ChainReader(self.store, node.projection, contents, node.mesh)
 
     async def read(self, kind):

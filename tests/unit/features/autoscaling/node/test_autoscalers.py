@@ -147,14 +147,6 @@ async def test_one_node_writes_and_both_show_it(homes: Homes) -> None:
     assert [[one["reason"] for one in store.list("Event")] for store in homes.stores] == [["SuccessfulRescale"]] * 2
 
 
-async def test_an_older_home_node_is_passed_over(homes: Homes) -> None:
-    await homes.look(on=[1])
-    assert homes.written == []
-    homes.is_seen(0, version="0.5.0")
-    await homes.look(on=[1])
-    assert homes.written == [("hello", 4)]
-
-
 async def test_the_node_that_takes_over_waits_a_window_before_it_shrinks(homes: Homes) -> None:
     homes.cpu_milli = 0
     await homes.look(18)

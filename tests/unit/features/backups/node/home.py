@@ -30,8 +30,6 @@ from veil.model.manifest.steering import places_of, restoring_of, steered_status
 from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.claims import ClaimAddress, ListedCopy
-from veil.model.wire.codec import encode
-from veil.model.wire.presence import Presence, knows
 from veil.model.wire.steering import is_at, place_of
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims.of_replicas import lacking_claims
@@ -52,7 +50,6 @@ class BackupHome:
     def __init__(self) -> None:
         self.store, self.clock = ObjectStore(None, reserve_rv=lambda count: 1), LoopClock()
         self.dead: set[PeerId] = set()
-        self.runs("0.8.0")
         self.sizes: dict[str, int] = {}
         """The bytes in each claim, where they are not SIZE_BYTES."""
         self.series: dict[str, bytes] = {}
@@ -136,10 +133,6 @@ class BackupHome:
 
         return carry_out
 
-    def runs(self, release: str) -> None:
-        """Sets the release of the other nodes."""
-        self.presence = encode(Presence(version=release, dialled="ByPeers"))
-
     async def close(self) -> None:
         for part in (self.backups, *self._jobs.values()):
             await part.close()
@@ -149,13 +142,13 @@ class BackupHome:
 
     def members(self) -> list[Member]:
         states = {peer: PeerState.DEAD if peer in self.dead else PeerState.ALIVE for peer in NAMES}
-        return [Member(peer=peer, state=state, incarnation=1, metadata=self.presence) for peer, state in states.items()]
+        return [Member(peer=peer, state=state, incarnation=1) for peer, state in states.items()]
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float) -> bytes:
         if peer in self.dead:
             raise MeshUnavailable("no route")
-        assert (protocol == BACKUP) is knows(compatibility.CLAIM_OBJECTS, self.presence)
-        return await (self._jobs[peer].serve if protocol == BACKUP else self._jobs[peer].serve_old)(HOME, payload)
+        assert protocol == BACKUP
+        return await self._jobs[peer].serve(HOME, payload)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         self.writes += 1

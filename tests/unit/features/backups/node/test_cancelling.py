@@ -12,10 +12,9 @@ from veil.features.backups.node.directories import is_empty, note_restore, was_r
 pytestmark = pytest.mark.looptime
 
 
-async def restoring(after_s: float, release: str = "0.8.0") -> BackupHome:
+async def restoring(after_s: float) -> BackupHome:
     """The restore takes 100 seconds, and replaces the data after 50."""
     home = await copied()
-    home.runs(release)
     home.lasts_s["restore"] = 100
     await home.backups.restore("default", "files", "")
     await home.run(after_s)
@@ -67,14 +66,6 @@ async def test_claims_that_left_a_lost_node_belong_to_it_again(finds_a_node: boo
     await home.backups.cancel_restore("default", "files")
     await home.run(10)
     assert (outcome(home), [home.steering(name) for name in names]) == (("Failed", True, False), [AT_OLD] * 2)
-
-
-async def test_a_node_of_0_7_0_restores_and_cannot_cancel() -> None:
-    home = await restoring(20, "0.7.0")
-    with pytest.raises(Conflict, match="cannot stop a restore, so it goes on"):
-        await home.backups.cancel_restore("default", "files")
-    await home.run(100)
-    assert outcome(home) == ("Restored", False, True)
 
 
 async def test_the_disk_says_whether_a_job_has_replaced_the_data(tmp_path: Path) -> None:

@@ -57,10 +57,9 @@ async def test_a_refusal_names_the_better_copy_and_the_option_that_confirms(
     assert copy_to_restore(copies, at, confirmed=True).id in caught.value.message
 
 
-async def reinstalled(release: str = "0.8.0") -> BackupHome:
+async def reinstalled() -> BackupHome:
     """Returns a claim with an empty copy, after one with data of the claim before it."""
     home = BackupHome()
-    home.runs(release)
     for size in (900, 0):
         home.sizes["files"] = size
         await home.claim()
@@ -77,16 +76,16 @@ async def test_a_new_empty_claim_gets_the_copy_of_the_earlier_one() -> None:
     assert home.orders[-1][1].copy == home.copies["files"][0].id
 
 
-@pytest.mark.parametrize("cause", ["it has files", "its node is down", "its node runs 0.7.0"])
+@pytest.mark.parametrize("cause", ["it has files", "its node is down"])
 async def test_a_claim_that_may_have_data_gets_the_empty_copy_only_if_that_is_confirmed(cause: str) -> None:
-    home = await reinstalled("0.7.0" if "0.7.0" in cause else "0.8.0")
+    home = await reinstalled()
     home.sizes["files"] = int(cause == "it has files")
     home.dead |= {OLD} if "down" in cause else set()
     writes = home.writes
     with pytest.raises(RestoreNeedsConfirmation, match="is empty"):
         await home.backups.restore("default", "files", "")
     assert home.writes == writes
-    assert ("ofEarlierClaim" in home.backups.report("default", "files")["items"][0]) is ("0.7.0" not in cause)
+    assert "ofEarlierClaim" in home.backups.report("default", "files")["items"][0]
     order = (await home.backups.restore("default", "files", "", confirmed=True))["status"]["restore"]
     assert order["copies"]["files"]["id"] == home.copies["files"][1].id
     await home.close()

@@ -97,16 +97,15 @@ async def test_a_copy_that_cannot_be_restored_raises_the_alarm_until_one_can() -
 
 @pytest.mark.parametrize(
     ("cause", "words"),
-    [("secret", "no Secret veil-backup"), ("release", "before 0.6.0"), ("annotation", "hourly, daily or weekly")],
+    [("secret", "no Secret veil-backup"), ("annotation", "hourly, daily or weekly")],
 )
 async def test_what_prevents_copies_is_said(cause: str, words: str) -> None:
     home = BackupHome()
     if cause == "secret":
         home.store.delete("Secret", "default", "veil-backup")
-    home.runs("0.5.0" if cause == "release" else "0.6.0")
     warnings = await home.claim(every="nightly" if cause == "annotation" else "daily")
     await home.skip(FIRST_COPY_AFTER_S)
-    assert bool(warnings) is (cause != "release")
+    assert warnings
     assert words in home.status()["lastFailure"]["message"]
     assert (home.orders, figures(home)["veil_backup_failing"]) == ([], 1)
 

@@ -8,7 +8,7 @@ from tests.unit.secrecy.placement.simulator.doubles import Reports, use_cheap_si
 from tests.unit.secrecy.placement.simulator.nodes import NODE, NoFaults, seeds
 from tests.unit.secrecy.placement.simulator.world import World
 from veil.model.wire.codec import encode
-from veil.model.wire.compatibility import STATUS_RECORDS
+from veil.model.wire.compatibility import ENDORSEMENTS
 from veil.model.wire.peers.status import StatusDetails, StatusRecord
 from veil.model.wire.placement.rounds import InstanceStatus, PendingReason
 from veil.model.wire.released.sentences import IN_QUEUE
@@ -32,7 +32,7 @@ class Reporting(World):
     """One replica. Its home node is neither one of its coordinators nor its holder."""
 
     def __init__(self, seed=1, **more):
-        super().__init__(seed, nodes=5, replicas=(1,), faults=NoFaults(), hourly=True, least=STATUS_RECORDS.since, **more)
+        super().__init__(seed, nodes=5, replicas=(1,), faults=NoFaults(), hourly=True, least=ENDORSEMENTS.since, **more)
         (self.key,), ranking = self.keys, self.nodes[0].core.local.ranking
         self.home = self.by_peer[ranking.ranks(shard_of(self.key.object_id), ranking.term())[-1]]
         self.home.capacity.closed = True
