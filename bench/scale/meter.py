@@ -13,7 +13,7 @@ from bench.rounds import read_steps
 from veil.cli.dev_cluster.layout import Layout
 from veil.cli.dev_cluster.status import status_of
 
-_FAILED = re.compile(r"veil\.secrecy\.placement\.coordinator\.coordinator: round [0-9a-f]{8}: (\w+)")
+_FAILED = re.compile(r"veil\.secrecy\.placement\.coordinator\.steps\.unplaced: round [0-9a-f]{8}: (\w+)")
 _WITHHELD = re.compile(r"round [0-9a-f]{8} withheld: (\w+)")
 
 

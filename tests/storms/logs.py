@@ -18,7 +18,7 @@ FEW = 20
 
 _TIME = r"^(?P<at>\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) \w+ +"
 _EVALUATED = re.compile(_TIME + r".*: round (?P<round>\w+) evaluated in (?P<took_s>[\d.]+) s")
-_GIVEN_UP = re.compile(_TIME + r"veil\.secrecy\.placement\.coordinator\.coordinator: round (?P<round>\w+): ")
+_GIVEN_UP = re.compile(_TIME + r"veil\.secrecy\.placement\.coordinator\.steps\.unplaced: round (?P<round>\w+): ")
 
 
 @dataclass(slots=True)

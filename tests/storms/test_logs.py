@@ -11,7 +11,7 @@ pytestmark = pytest.mark.unit
 
 
 def given_up(round: int, minute: int) -> str:
-    logger = "veil.secrecy.placement.coordinator.coordinator"
+    logger = "veil.secrecy.placement.coordinator.steps.unplaced"
     return f"2026-12-18 01:{minute:02}:35,000 INFO    {logger}: round {round:08x}: QuorumMissing"
 
 

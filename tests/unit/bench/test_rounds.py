@@ -22,7 +22,7 @@ LOGS = """\
 2026-01-02 03:04:07,210 INFO    veil.secrecy.placement.committee.member: round 2a2a2a2a released
 2026-01-02 03:04:07,220 INFO    veil.secrecy.placement.coordinator.round: round 2a2a2a2a decided
 2026-01-02 03:04:07,300 INFO    veil.secrecy.placement.winner.candidate: round 2a2a2a2a: 1 of 1 accepted
-2026-01-02 03:04:07,400 INFO    veil.secrecy.placement.coordinator.coordinator: round 2a2a2a2a appended
+2026-01-02 03:04:07,400 INFO    veil.secrecy.placement.coordinator.steps.binding: round 2a2a2a2a appended
 2026-01-02 03:04:07,450 INFO    veil.secrecy.placement.winner.holdings: round 2a2a2a2a bound
 2026-01-02 03:04:09,000 INFO    veil.secrecy.placement.coordinator.round: round 33333333 opened
 """.splitlines()

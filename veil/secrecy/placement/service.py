@@ -354,7 +354,7 @@ class PlacementService:
 
     def rounds_of(self, object_id: ObjectId) -> list[RoundSummary]:
         """Returns the workload's rounds that this node coordinated of late, also those that placed nothing; the oldest first."""
-        return self._core.coordinator.notes.rounds_of(object_id)
+        return self._core.coordinator.rounds.history.rounds_of(object_id)
 
     def placement_of(self, key: ReplicaKey) -> AnyBound | None:
         """Returns the placement of a replica whose holder this node hears."""

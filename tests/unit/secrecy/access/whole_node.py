@@ -186,7 +186,7 @@ class Whole:
             left_out=(),
             message="okapi-places",
         )
-        self.node.replicas.placement._core.coordinator.notes.keep(noted)
+        self.node.replicas.placement._core.coordinator.rounds.history.keep(noted)
         self.node.replicas.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
         leaf = bound(self.node.local.identity.peer_id, 2)
         transcript: Transcript = example(inspect.type_info(Transcript), count(1))

@@ -130,12 +130,12 @@ class Backlog:
         return list(self._unheld.values())
 
     def due(
-        self, is_unheld: Callable[[ReplicaKey], bool] = lambda key: True, under_way: Container[ReplicaKey] = ()
+        self, needs_node: Callable[[ReplicaKey], bool] = lambda key: True, under_way: Container[ReplicaKey] = ()
     ) -> list[list[BacklogEntry]]:
         """Returns the entries that may be tried now, longest due first, in groups that one round can place."""
         now = self.local.now()
         groups: dict[object, list[BacklogEntry]] = {}
-        self._unheld = {key: entry for key, entry in self._unheld.items() if is_unheld(key)}
+        self._unheld = {key: entry for key, entry in self._unheld.items() if needs_node(key)}
         due = [entry for key, entry in self._unheld.items() if entry.due_s <= now and key not in under_way]
         for entry in sorted(due, key=lambda entry: (entry.due_s, entry.serial)):
             key = entry.wanted.key

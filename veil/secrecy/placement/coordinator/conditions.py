@@ -8,6 +8,7 @@ from veil.model.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.model.wire.released.sentences import IN_QUEUE
 from veil.model.wire.site_rules import SiteRule
 from veil.secrecy.placement import reasons
+from veil.secrecy.placement.coordinator.backlog import BacklogEntry
 from veil.secrecy.placement.coordinator.leases import LeaseTable
 from veil.secrecy.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.secrecy.placement.effects import Effects, Show
@@ -160,6 +161,9 @@ class Conditions:
         message = message[:REASON_MAX_CHARS]
         status = InstanceStatus(phase="Pending", reason=reason, message=message, observed_s=self.local.wall_s())
         return [Show(key, status, is_queued)]
+
+    def show_all(self, entries: Sequence[BacklogEntry], reason: str, message: str) -> Effects:
+        return [effect for entry in entries for effect in self.show(entry.wanted.key, reason, message)]
 
     def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue, *, at_once: bool) -> Effects:
         """Shows now and then how many workloads are ahead of each of ``waiting``.

@@ -86,6 +86,15 @@ class LeaseTable:
     def get(self, key: ReplicaKey) -> Lease | None:
         return self._leases.get(key)
 
+    def has_holder(self, key: ReplicaKey) -> bool:
+        """True if a node holds the replica, also one that wants to be replaced."""
+        return self.get(key) is not None
+
+    def needs_node(self, key: ReplicaKey) -> bool:
+        """True if the replica has no holder, or if it is to move: its holder wants to be replaced."""
+        lease = self.get(key)
+        return lease is None or lease.moving
+
     def all(self) -> dict[ReplicaKey, Lease]:
         return dict(self._leases)
 

@@ -39,7 +39,7 @@ def test_one_round_places_all_replicas_of_a_workload(table):
     core, _ = core_of(table, table.coordinator)
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.replicas == (0, 1, 2)
 
 
@@ -47,10 +47,10 @@ def test_a_round_waits_a_moment_for_the_workload_s_other_replicas(table):
     core, _ = core_of(table, table.coordinator)
     core.coordinator.set_wanted(wanted(table)[:2])
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.replicas == (0, 1, 2)
 
 
@@ -59,11 +59,11 @@ def test_it_does_not_wait_long_for_replicas_that_nobody_asks_for(table):
     core.coordinator.set_wanted(wanted(table)[:2])
     table.clock.time_s += core.local.settings.gather_s
     core.look_again()
-    assert [round.open.replicas for round in core.coordinator._rounds.values()] == [(0, 1)]
+    assert [round.open.replicas for round in core.coordinator.rounds] == [(0, 1)]
     core.coordinator.set_wanted(wanted(table))
     table.clock.time_s += core.local.settings.gather_s
     core.look_again()
-    assert len(core.coordinator._rounds) == 1, "one round at a time for one workload"
+    assert len(list(core.coordinator.rounds)) == 1, "one round at a time for one workload"
 
 
 def test_what_comes_back_after_its_end_ends_again(table):
@@ -96,10 +96,10 @@ def test_leave_that_is_given_has_a_pinned_workload_placed_at_once(table):
     core.coordinator.set_wanted(wanted(table)[:1])
     table.clock.time_s += core.local.settings.gather_s
     core.look_again()
-    assert (reports.history, core.coordinator._rounds) == ([reasons.FEW_CANDIDATES], {})
+    assert (reports.history, list(core.coordinator.rounds)) == ([reasons.FEW_CANDIDATES], [])
     table.view.of = Asker(free=True)
     core.look_again(view_changed=True)
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.candidates == (table.peers[3],)
 
 
@@ -149,12 +149,12 @@ def test_another_generation_or_too_high_a_replica_is_not_placed(table):
         [WantedReplica(table.workload.id, 2, 0, "team", "web"), WantedReplica(table.workload.id, 1, 99, "team", "web")]
     )
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
 
 
 def left_after(table, core, reason, **failed):
     """The only open round fails for ``reason``, and what the coordinator does then."""
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     round._fail(RoundFailure(reason, **failed))
     return core._report_locally(core.coordinator._collect_results(round))
 
@@ -165,15 +165,15 @@ def test_when_none_fits_the_next_round_rounds_in_favour_of_fitting_and_then_it_w
     core.look_again()
     assert left_after(table, core, reasons.NO_NODE_FITS) == []
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.optimistic
     assert round.open.replicas == (0, 1, 2)
     left_after(table, core, reasons.NO_NODE_FITS)
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
     table.clock.time_s += 60
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert not round.open.optimistic
 
 
@@ -184,16 +184,16 @@ def test_a_workload_that_was_turned_away_says_so_and_keeps_its_place(table):
     left_after(table, core, reasons.COMMITTEE_BUSY, turned_away=True)
     assert reports.history[-1] == reasons.COMMITTEE_BUSY
     core.look_again()
-    assert core.coordinator._rounds == {}, "it rests"
+    assert list(core.coordinator.rounds) == [], "it rests"
     table.clock.time_s += core.local.settings.release_s / 2
     core.look_again()
-    assert len(core.coordinator._rounds) == 1
+    assert len(list(core.coordinator.rounds)) == 1
     assert {entry.attempts for entry in core.coordinator.backlog.entries()} == {0}
 
 
 def test_a_workload_that_waits_for_others_says_so(table):
     core, reports = core_of(table, table.coordinator)
-    core.coordinator.pace.allows = lambda undecided: undecided < 1
+    core.coordinator.rounds.pace.allows = lambda undecided: undecided < 1
     later = WantedReplica(object_id("team", "later"), 1, 0, "team", "later")
     core.coordinator.set_wanted([*wanted(table), later])
     core.look_again()
@@ -210,7 +210,7 @@ def test_whom_members_see_alive_is_asked_in_the_next_round(table):
     probed_in_vain(table, core)
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert (round.open.excluded, lost in round.open.candidates) == ((lost,), False)
     for peer in round.open.candidates:
         round.on_commit(peer, None, table.signed(table.peers.index(peer), Inputs(round=round.id, commits=())))
@@ -218,7 +218,7 @@ def test_whom_members_see_alive_is_asked_in_the_next_round(table):
         withheld = Withheld(round=round.id, reason=reasons.EXCLUSION_UNFOUNDED, peers=(lost,))
         core.coordinator.on_withheld(table.peers[number], withheld, table.signed(number, withheld))
     core.look_again()
-    (again,) = core.coordinator._rounds.values()
+    (again,) = core.coordinator.rounds
     assert (again.open.excluded, lost in again.open.candidates) == ((), True)
 
 
@@ -229,11 +229,11 @@ def test_disputes_without_end_are_waited_for(table):
         core.look_again()
         left_after(table, core, reasons.EXCLUSION_UNFOUNDED, disputed=frozenset(table.peers[3:]))
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
     assert reports.history[-1] == reasons.QUORUM_MISSING
     table.clock.time_s += 60
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.excluded == ()
 
 
@@ -241,11 +241,11 @@ def test_reasons_are_those_of_the_round_before(table):
     core, _ = core_of(table, table.coordinator)
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    first = next(iter(core.coordinator._rounds))
+    first = next(iter(core.coordinator.rounds)).id
     why = Exclusion(peer=table.peers[3], reason=reasons.REFUSED, round=first)
     left_after(table, core, reasons.CAPACITY_SHORT, without=(why,))
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     exclusions = open_signed(round._signed_exclusions, CLUSTER, Exclusions)
     assert (exclusions.round, exclusions.exclusions, round.open.excluded) == (round.id, (why,), (table.peers[3],))
 
@@ -260,7 +260,7 @@ def test_candidates_whose_decisions_are_used_up_are_left_out_and_named_as_the_re
     core.look_again()
     left_after(table, core, reasons.BUDGET_EXHAUSTED, without=spent(table, table.peers[1:]))
     core.look_again()
-    (round,) = core.coordinator._rounds.values()
+    (round,) = core.coordinator.rounds
     assert round.open.candidates == (table.peers[0],)
     left_after(table, core, reasons.NO_NODE_FITS)
     core.look_again()
@@ -274,7 +274,7 @@ def test_when_all_candidates_are_used_up_the_keys_are_to_be_rotated(table):
     core.look_again()
     left_after(table, core, reasons.BUDGET_EXHAUSTED, without=spent(table, table.peers))
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
     assert reports.history[-1] == reasons.BUDGET_EXHAUSTED
 
 
@@ -285,17 +285,17 @@ def test_a_namespace_at_its_limit_waits_until_that_is_raised(table):
     core.look_again()
     left_after(table, core, reasons.NAMESPACE_LIMIT)
     core.look_again()
-    assert (core.coordinator._rounds, reports.history[-1]) == ({}, reasons.NAMESPACE_LIMIT)
+    assert (list(core.coordinator.rounds), reports.history[-1]) == ([], reasons.NAMESPACE_LIMIT)
     table.view.namespace_limit = 50
     core.look_again(view_changed=True)
-    assert core.coordinator._rounds, "it is tried again at once"
+    assert list(core.coordinator.rounds), "it is tried again at once"
 
 
 def test_a_named_liar_is_asked_last(table):
     core, _ = core_of(table, table.coordinator)
-    before = core.coordinator._members.in_order(core.local.epoch, table.workload.id)
-    core.coordinator._members.liars.add((1, before[0]))
-    assert core.coordinator._members.in_order(core.local.epoch, table.workload.id) == [*before[1:], before[0]]
+    before = core.coordinator.rounds.members.in_order(core.local.epoch, table.workload.id)
+    core.coordinator.rounds.members.liars.add((1, before[0]))
+    assert core.coordinator.rounds.members.in_order(core.local.epoch, table.workload.id) == [*before[1:], before[0]]
 
 
 def test_a_cluster_s_profile_decides_the_circuit(table):
@@ -303,7 +303,7 @@ def test_a_cluster_s_profile_decides_the_circuit(table):
     table.view.profile_name = "precise"
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    assert core.coordinator._rounds == {}
+    assert list(core.coordinator.rounds) == []
     assert reports.history[-1] == reasons.EPOCH_MISSING
     table.view.profile_name = None
     table.clock.time_s += 60
@@ -320,4 +320,4 @@ def test_spread_replicas_are_placed_one_a_round_where_nothing_ranks(table):
     core.local.epoch = replace(core.local.epoch, key_epoch=msgspec.structs.replace(epoch, circuits=choosing))
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
-    assert [round.open.replicas for round in core.coordinator._rounds.values()] == [(0,)]
+    assert [round.open.replicas for round in core.coordinator.rounds] == [(0,)]

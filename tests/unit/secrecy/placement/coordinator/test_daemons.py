@@ -18,7 +18,8 @@ from veil.model.wire import compatibility
 from veil.model.wire.objects import encode_envelope, read_envelope
 from veil.model.wire.steering import Steering
 from veil.secrecy.placement import reasons
-from veil.secrecy.placement.coordinator import coordinator, leases
+from veil.secrecy.placement.coordinator import leases
+from veil.secrecy.placement.coordinator.steps import selection, under_way
 
 NODES, MEMBERS = 6, 3
 LOST_S = 3 * SETTINGS.lease_s
@@ -135,7 +136,7 @@ def test_holders_follow_a_coordinator_that_ends_the_highest_numbers_as_in_0_7_0(
         world.lose()
         world.register("Gone", NODES - 1)
         world.wait(LOST_S)
-        for module in (coordinator, leases):
+        for module in (selection, under_way, leases):
             monkeypatch.setattr(module, "may_stay_above", lambda found: False)
         world.spec = {"together": True}  # this plan goes by number
         world.wait(LOST_S)

@@ -93,7 +93,7 @@ def test_a_node_that_had_its_turn_steps_back_for_those_of_a_worse_priority(world
     assert (placed[:5], sorted(placed[5:]), world.marks) == ([1] * 5, [0, 1, 1], [5, 2])
     world.run(settled_s=0.0)
     assert (world.held, world.marks) == (placed, [5, 2])
-    noted = [one.outcome for node in world.nodes for one in node.core.coordinator.notes.rounds_of(world.workloads[0].id)]
+    noted = [one.outcome for node in world.nodes for one in node.core.coordinator.rounds.history.rounds_of(world.workloads[0].id)]
     assert noted == ["Placed", "Placed"]
 
 

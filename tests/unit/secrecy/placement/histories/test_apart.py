@@ -10,7 +10,7 @@ from tests.unit.secrecy.placement.simulator.nodes import HISTORIES, seeds
 from tests.unit.secrecy.placement.simulator.world import World
 from veil.model.wire import compatibility
 from veil.model.wire.placement_rules import Apart
-from veil.secrecy.placement.coordinator.coordinator import Coordinator
+from veil.secrecy.placement.coordinator.steps.under_way import ReplicasUnderWay
 
 ORGANISATIONS = "aaabbc"
 SEEDS_MIN = 12
@@ -37,5 +37,5 @@ def test_each_organisation_has_one_replica_when_the_faults_end(monkeypatch):
 @pytest.mark.long(in_ci=True)
 def test_a_coordinator_that_forgets_the_holders_is_caught(monkeypatch):
     use_cheap_signatures(monkeypatch)
-    monkeypatch.setattr(Coordinator, "_holders", lambda self, found: {})
+    monkeypatch.setattr(ReplicasUnderWay, "holders", lambda self, found: {})
     assert any(organisations_after(seed) != ["a", "b", "c"] for seed in range(TWIN_HISTORIES))

@@ -193,8 +193,8 @@ def test_accidents_of_the_whole_cluster_end_nothing(accident):
 def forgets_who_fell_silent(node):
     """Leaves the second holder of a replica to the next append, like any other."""
     with_channel(node)
-    overdue = node.core.coordinator._unappended.overdue_shards
-    node.core.coordinator._unappended.overdue_shards = lambda: node.core.leases.given_up.clear() or overdue()
+    overdue = node.core.coordinator._binder._unappended.overdue_shards
+    node.core.coordinator._binder._unappended.overdue_shards = lambda: node.core.leases.given_up.clear() or overdue()
 
 
 @pytest.mark.long(in_ci=True)

@@ -22,9 +22,9 @@ from veil.model.wire.placement.rounds import Exclusion, Withheld
 from veil.secrecy.fhe.decryption.quorum import subsets
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founded, refusals_are_private, silence_is_heard
-from veil.secrecy.placement.coordinator import coordinator
 from veil.secrecy.placement.coordinator.outcome import RoundFailure
 from veil.secrecy.placement.coordinator.round import Phase, Round
+from veil.secrecy.placement.coordinator.steps import opening
 from veil.secrecy.placement.rules.marks import NONE_FITS_ROW
 
 pytestmark = pytest.mark.simulation
@@ -89,7 +89,7 @@ def test_with_five_members_a_liar_changes_nothing_and_is_named():
     for seed in seeds(HISTORIES):
         world = wide(seed, lies, faults=NoFaults(), quiet_at=0)
         world.run()
-        liars = {liar for node in world.nodes if node.core for liar in node.core.coordinator._members.liars}
+        liars = {liar for node in world.nodes if node.core for liar in node.core.coordinator.rounds.members.liars}
         assert liars <= {(1, LIAR + 1)}, seed
         named += bool(liars)
         assert world.watch.offers.get(False, 0) == 0, seed
@@ -181,7 +181,7 @@ def excludes(monkeypatch, reason):
         changed = msgspec.structs.replace(opened, candidates=candidates, excluded=tuple(one.peer for one in exclusions))
         return Round(local, parts, renamed(changed, local.peer), **(rest | {"exclusions": exclusions}))
 
-    monkeypatch.setattr(coordinator, "Round", make)
+    monkeypatch.setattr(opening, "Round", make)
 
 
 def takes_every_reason(node):
@@ -229,7 +229,7 @@ def ignores(monkeypatch, *, looks):
     def make(local, parts, opened, **rest):
         return (Deaf if local.peer == World.evil_peer else Round)(local, parts, opened, **rest)
 
-    monkeypatch.setattr(coordinator, "Round", make)
+    monkeypatch.setattr(opening, "Round", make)
 
 
 def believes_in_silence(node):

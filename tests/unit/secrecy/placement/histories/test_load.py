@@ -65,8 +65,8 @@ def test_the_committee_decides_as_much_as_it_can_however_much_is_asked(monkeypat
 
 
 def asks_the_first(node):
-    members = node.core.coordinator._members.in_order
-    node.core.coordinator._members.in_order = lambda parts, object_id: sorted(members(parts, object_id))
+    members = node.core.coordinator.rounds.members.in_order
+    node.core.coordinator.rounds.members.in_order = lambda parts, object_id: sorted(members(parts, object_id))
 
 
 @pytest.mark.parametrize(("customise", "shared"), [(None, True), (asks_the_first, False)])
@@ -120,7 +120,7 @@ def small_among_many(number):
 
 
 def first_come(node):
-    node.core.coordinator._turns.order = lambda waiting, of: list(waiting)
+    node.core.coordinator._scheduler._turns.order = lambda waiting, of: list(waiting)
 
 
 @pytest.mark.long(in_ci=True)
@@ -135,7 +135,7 @@ def test_a_namespace_does_not_wait_for_another_one_s_flood(monkeypatch, customis
 def never_rests(node):
     """A coordinator that opens rounds whatever it is told."""
     if node.number == 0:
-        node.core.coordinator.pace.allows = lambda undecided: undecided < 8
+        node.core.coordinator.rounds.pace.allows = lambda undecided: undecided < 8
 
 
 def takes_no_turns(node):

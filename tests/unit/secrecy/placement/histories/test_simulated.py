@@ -161,20 +161,20 @@ def appends_what_is_stale(node):
     answer, next_ = ShardAppends.on_answer, ShardAppends.next
 
     def on_append(shard, sequence, outcome):
-        appends = node.core.coordinator._appends[shard]
+        appends = node.core.coordinator._pending.appends[shard]
         flight = appends._flight
         if outcome == "conflict" and flight is not None:
             appends._flight, appends._queue = None, flight.batch + appends._queue
             return []
-        return node.core.coordinator._finish_append(shard, answer(appends, sequence, outcome))
+        return node.core.coordinator._binder._finish_append(shard, answer(appends, sequence, outcome))
 
     def next_append(shard):
-        appends = node.core.coordinator._appends_of(shard)
+        appends = node.core.coordinator._pending.appends_of(shard)
         appends._queue = [replace(waiting, base=appends.foreign_appends) for waiting in appends._queue]
         return next_(appends, node.view.log(shard)[-1].sequence if node.view.log(shard) else 0)
 
     node.core.coordinator.on_append = on_append
-    node.core.coordinator._append_next = next_append
+    node.core.coordinator._binder.append_next = next_append
 
 
 def starts_on_old_knowledge(node):

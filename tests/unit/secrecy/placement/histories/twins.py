@@ -6,8 +6,8 @@ from tests.unit.secrecy.placement.simulator.world import World
 from veil.model.wire.codec import Message, encode
 from veil.model.wire.placement.marks import MarkBoxes, MarkCountersign, MarkKeyRequest
 from veil.model.wire.placement.rounds import Countersign, KeyRequest
-from veil.secrecy.placement.coordinator import coordinator
 from veil.secrecy.placement.coordinator.round import Round
+from veil.secrecy.placement.coordinator.steps import opening
 from veil.secrecy.placement.effects import ROUND, Send
 from veil.secrecy.placement.messages import open_any
 
@@ -36,7 +36,7 @@ def cheat(monkeypatch, change):
         evil = local.peer == World.evil_peer
         return Round(local, parts, renamed(change(local, opened), local.peer) if evil else opened, **rest)
 
-    monkeypatch.setattr(coordinator, "Round", make)
+    monkeypatch.setattr(opening, "Round", make)
 
 
 def all_ranks_act(node):

@@ -151,7 +151,7 @@ def history(seed, load_seed, shares=(HALF,) * 3):
 
     def reading_marks(handout, shown, replicas):
         for node in world.nodes:
-            for round in node.core.coordinator._rounds.values():
+            for round in node.core.coordinator.rounds:
                 if round.handout is handout:
                     world.note("marks", round.open.object_id, frozenset(shown))
         return offers(handout, sorted(shown), replicas)

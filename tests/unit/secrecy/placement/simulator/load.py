@@ -6,8 +6,8 @@ from tests.unit.secrecy.placement.simulator.doubles import GIB, Workload, identi
 from tests.unit.secrecy.placement.simulator.invariants import request_of
 from tests.unit.secrecy.placement.simulator.world import World
 from veil.base.types import Figures
-from veil.secrecy.placement.coordinator import coordinator
 from veil.secrecy.placement.coordinator.round import Phase, Round
+from veil.secrecy.placement.coordinator.steps import opening
 from veil.secrecy.placement.effects import Evaluate
 from veil.secrecy.placement.rules import ranking
 from veil.secrecy.placement.settings import DEV
@@ -118,4 +118,4 @@ def watch_rounds(monkeypatch, coordinators):
         return tuple(peers[first:] + peers[:first])
 
     monkeypatch.setattr(ranking, "order", order)
-    monkeypatch.setattr(coordinator, "Round", Noted)
+    monkeypatch.setattr(opening, "Round", Noted)

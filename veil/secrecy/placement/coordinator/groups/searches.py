@@ -242,7 +242,7 @@ class GroupSearches:
         effects = self._end(search)
         self._host.backlog.back_off(missing, None, pause_s=self.local.settings.reserve_s)
         self._accounts.pop((workload.object_id, workload.generation), None)
-        return effects + self._show(missing, reasons.APPENDING, "all replicas of its group have a place")
+        return effects + self._host.conditions.show_all(missing, reasons.APPENDING, "all replicas of its group have a place")
 
     def _give_up(self, workload: AnchoredWorkload, reason: str, message: str) -> Effects:
         """Gives the places back, and has all missing replicas wait for the same moment."""
@@ -275,7 +275,7 @@ class GroupSearches:
                 reason = reasons.NO_ROOM_FOR_GROUP
                 message = "the eligible nodes do not accept all of them"
             message = f"{_describe_need(len(missing))}, and {message}"
-        return effects + self._show(missing, reason, message)
+        return effects + self._host.conditions.show_all(missing, reason, message)
 
     def _answer_trial(self, workload: AnchoredWorkload, reason: str, message: str) -> Effects:
         """Counts a trial's places and gives them back. The answer follows once the room is free for the next question."""
@@ -340,9 +340,6 @@ class GroupSearches:
     def _is_inherited(self, workload: AnchoredWorkload) -> bool:
         """True if another coordinator, or this one before a restart, may have searched for the same template."""
         return workload.block <= self._host.shards.acts_since_block(shard_of(workload.object_id))
-
-    def _show(self, entries: Sequence[BacklogEntry], reason: str, message: str) -> Effects:
-        return [effect for entry in entries for effect in self._host.conditions.show(entry.wanted.key, reason, message)]
 
 
 def _describe_need(places: int) -> str:
