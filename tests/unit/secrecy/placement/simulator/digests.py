@@ -1,10 +1,20 @@
 """Digests what happens in a test's histories, so that two commits can be compared (tests/README.md)."""
 
 import hashlib
+import os
+
+from nacl import bindings
 
 from tests.unit.secrecy.placement.simulator.world import World
 from veil.secrecy.placement.core import Core
 from veil.secrecy.placement.effects import ReplicaGone, Show
+
+
+def seal_by_seed(message, public_key):
+    """Makes libsodium's sealed box, but draws its ephemeral key from ``os.urandom``, which unit tests seed."""
+    own_public, own_secret = bindings.crypto_box_seed_keypair(os.urandom(32))
+    nonce = hashlib.blake2b(own_public + public_key, digest_size=24).digest()
+    return own_public + bindings.crypto_box(message, nonce, public_key, own_secret)
 
 
 class HistoryDigest:
@@ -14,6 +24,7 @@ class HistoryDigest:
         self._hash = hashlib.sha256()
         self._histories = 0
         self._events = 0
+        monkeypatch.setattr(bindings, "crypto_box_seal", seal_by_seed)
         self._watch(monkeypatch, World, "__init__", self._note_world)
         self._watch(monkeypatch, World, "perform", lambda world, node, effects: self._note(world.now, node.peer, effects))
         self._watch(
