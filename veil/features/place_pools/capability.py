@@ -42,7 +42,7 @@ class PlacePoolsCapability(Capability):
         self._random = placement.local.random
         self._host = PoolHost(
             settings=placement.local.settings,
-            create=writer.create_pool,
+            create=writer.create_without_template,
             delete=writer.delete,
             generation=self._generation,
             placed=placement.placement_of,

@@ -166,4 +166,4 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     await home.loops()[0].work()
     await asyncio.sleep(0)
     await home.close()
-    assert node.writers.writer.create_pool.await_count == pools
+    assert node.writers.writer.create_without_template.await_count == pools

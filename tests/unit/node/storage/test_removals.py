@@ -38,7 +38,7 @@ BY_ABSENCE = {
 
 OTHERS = {
     "it carries out a caller's deletion": "cluster/channel/standby.py cluster/channel/writing.py node/channel.py "
-    "secrecy/objects/writer.py secrecy/objects/claims/writer.py",
+    "secrecy/objects/writer.py secrecy/objects/writing/deletion.py secrecy/objects/claims/writer.py",
     "it follows a caller's write of a new object": "features/backups/api.py",
     "it needs the record of a deletion or retirement": "cluster/channel/settling.py node/epochs/retired.py "
     "node/epochs/spent_keys.py",

@@ -95,5 +95,5 @@ async def test_a_cluster_that_seals_by_default_pins_tags_without_a_login(
     async with whole_node(tmp_path) as whole:
         whole.world.write(lambda writer: writer.put_policy(write_policy(replace(NEW_CLUSTER, sealed_by_default=is_default))))
         monkeypatch.setattr(whole.node.replicas.hosting.builds, "of", asked := AsyncMock(return_value={}))
-        await whole.node.writers.writer._with_builds(valid(workload(confidential=True)), None, None)
+        await whole.node.writers.writer._sealer.with_builds(valid(workload(confidential=True)), None, None)
     assert asked.call_args.kwargs["needs_login"] is not is_default

@@ -29,7 +29,8 @@ from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.names.keys import NameKeys
 from veil.secrecy.objects.sealing import EpochKeys
-from veil.secrecy.objects.writer import BuildsOf, ChainWriter, WriterLookups
+from veil.secrecy.objects.writer import ChainWriter, WriterLookups
+from veil.secrecy.objects.writing.secret_parts import BuildsOf
 
 EPOCH = Epoch(1)
 THRESHOLD = 2
