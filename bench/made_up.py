@@ -21,6 +21,7 @@ from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.base.identity import Identity, peer_id_text
 from veil.base.settings.node import NodeSettings
 from veil.base.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret
+from veil.cli.nodes.features import features_for
 from veil.cluster.mesh.ports import Member, PeerState
 from veil.cluster.mesh.sealing import open_request, seal_reply, seal_request
 from veil.errors import ChainUnavailable, MeshUnavailable
@@ -304,7 +305,7 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
         local = local_resources.make_local_resources(settings)
         local.chain.cluster = CLUSTER
         local.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
-        parts = make_parts(local)
+        parts = make_parts(local, features_for(local.settings))
         parts.writers.channel._reach_head = AsyncMock(return_value=True)
         parts.writers.membership._publish = AsyncMock()  # type: ignore[method-assign]
         parts.replicas.hosting.start = AsyncMock()  # type: ignore[method-assign]

@@ -28,6 +28,7 @@ from veil.model.manifest.finalizers.git_sources import is_held
 from veil.model.store.objects import RV_BLOCK, ObjectStore
 from veil.model.wire.aliases import NameKey
 from veil.model.wire.compatibility import ReleaseFeature
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.access.authorizer import Authorizer
 from veil.secrecy.access.log import AccessLog
 from veil.secrecy.access.role_book import RoleBook
@@ -261,11 +262,11 @@ def features_api(
     store: ObjectStore, writer: Any, clock: Clock, *, previewer: FakePreviewer | None = None, backups: Any = None
 ) -> list[ApiExtension]:
     """Returns the extensions that take part in a real node's writes, in its order. Backups have routes only with a source."""
-    of_backups = backups_api(backups, store, writer, clock)
+    of_backups = backups_api(backups, FeatureStore(store), writer, clock)
     return [
-        gitops_api(store, (previewer or FakePreviewer()).preview),
+        gitops_api(FeatureStore(store), (previewer or FakePreviewer()).preview),
         of_backups if backups is not None else dataclasses.replace(of_backups, routes=()),
-        autoscaling_api(store),
+        autoscaling_api(FeatureStore(store)),
     ]
 
 

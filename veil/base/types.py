@@ -94,6 +94,7 @@ TEMPLATE_GENERATION = "veil.dev/template-generation"
 ALIAS = "veil.dev/alias"
 """This annotation says what the chain calls an object whose name is hidden (:mod:`veil.model.wire.aliases`)."""
 
+LABEL_GITSOURCE = "veil.dev/gitsource"
 LABEL_BORROWER = "veil.dev/borrower"
 """A lender's API shows each guest with this label, which names the guest's organisation."""
 LABEL_WORKLOAD = "veil.dev/workload"

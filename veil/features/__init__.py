@@ -1,9 +1,12 @@
 """Holds what a node can do without. A feature is one folder here, and its name in :data:`FEATURES`.
 
-A cluster places and runs workloads with none of them, and no part below imports one. The command finds what a feature adds by
-the names of its modules, and hands that to the node. Each of these modules is optional:
+A cluster places and runs workloads with none of them, and no part below and no other feature imports one. The command finds
+what a feature adds by the names of its modules, and hands that to the node. Each of these modules is optional:
 
-- ``capability``: its ``CAPABILITY`` is what it adds to a node (:mod:`veil.node.ports.capability`).
+- ``capability``: its ``CAPABILITY`` is a class that is made from the node's ports (:mod:`veil.node.ports`), and describes the
+  feature's loops, protocols and conditions. :mod:`veil.features.autoscaling.capability` is an example. To reach a Secret, a
+  figure or a tenant's data, the feature also needs a line in :data:`veil.node.parts.feature_ports.GRANTS`.
+- ``hosting``: ``open_runtime()`` takes the place of the container runtime where VEIL_RUNTIME is kubernetes. One feature has it.
 - ``api``: its routes and its rules for writes, which its capability returns (:mod:`veil.api.extension`).
 - ``messages``: what it sends to other nodes. Each request also needs its line in :mod:`veil.secrecy.access.table`.
 - ``commands``: a package with a module for each of its ``COMMANDS``, which `veil --help` lists behind the command ``AFTER``.

@@ -26,6 +26,7 @@ from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.forward_references import Duty
 from veil.node.parts.local_resources import LocalResources, make_local_resources
+from veil.node.ports.common import Features
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 
@@ -35,14 +36,14 @@ UNHURRIED = (Duty.DEMANDS, Duty.COPIES)
 """Catching up with the chain wakes all loops but these, which would be in the way of the objects' writer."""
 
 
-async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[[], Obj] = dict) -> None:
+async def run_node(settings: NodeSettings, features: Features, stop: asyncio.Event, words: Callable[[], Obj] = dict) -> None:
     """Starts a node, runs it until ``stop`` is set, and ends it in order. Containers go on.
 
     ``words`` returns the explanations of status reasons, for the console. Raises what a part cannot recover from.
     """
-    local = make_local_resources(settings)
+    local = make_local_resources(settings, features.open_runtime)
     logging.getLogger().addHandler(local.faults)
-    parts = await _assemble(local, stop, words)
+    parts = await _assemble(local, features, stop, words)
     if parts is None:
         return
     try:
@@ -63,7 +64,7 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         await asyncio.to_thread(traces.end)
 
 
-async def _assemble(local: LocalResources, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
+async def _assemble(local: LocalResources, features: Features, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
     """Starts the chain's client and the runtime's, then makes the parts. Returns None if ``stop`` is set first.
 
     Unless it returns parts, it closes the local resources.
@@ -74,7 +75,7 @@ async def _assemble(local: LocalResources, stop: asyncio.Event, words: Callable[
         if not await start_chain(local, stop) or not await until_available(local.runtime.start_driver, stop):
             return None
         undo.push_async_callback(local.runtime.close)
-        parts = make_parts(local, words)
+        parts = make_parts(local, features, words)
         undo.pop_all()
     return parts
 

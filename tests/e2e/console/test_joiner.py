@@ -22,6 +22,7 @@ from veil.features.overview.cluster import ClusterOverview
 from veil.model.store.objects import ObjectStore
 from veil.node.founding.answers import OperatorAnswers, write_answers
 from veil.node.founding.words import six_words
+from veil.node.ports.council import CouncilVote
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
 
@@ -59,7 +60,7 @@ async def test_only_the_heard_words_approve(
     settings, store = load_settings(tmp_path / "alpha"), ObjectStore(None, reserve_rv=lambda count: 1)
     with closing(await read_registry(alpha.chain)) as projection:
         closed, opened = (
-            ClusterOverview(one, alpha.chain, projection, store, lambda: None, clock)
+            ClusterOverview(one, CouncilVote(one, alpha.chain), projection, store, lambda: None, clock)
             for one in (settings, replace(settings, api_approvals=("members",)))
         )
         with pytest.raises(Forbidden, match="through its API"):

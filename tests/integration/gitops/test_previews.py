@@ -9,12 +9,12 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.integration.gitops.git_servers import Work
-from veil.base.types import Address
+from veil.base.types import LABEL_GITSOURCE, Address
 from veil.client.kinds import WORKLOADS
 from veil.errors import FetchTimeout, Forbidden, RefNotFound
 from veil.features.gitops.node import previews as module
 from veil.features.gitops.node.previews import AT_ONCE, Previews
-from veil.features.gitops.owner import OWNER, mark
+from veil.features.gitops.owner import mark
 from veil.features.gitops.status import inventory_entries
 from veil.model.manifest.schemas import identity_of
 from veil.model.manifest.withheld import WITHHELD
@@ -39,7 +39,7 @@ async def test_a_preview_has_what_would_be_made_changed_and_removed(node: FakeNo
     async with node.client() as client:
         for name in ("changed", "old"):
             obj = a_workload(name)
-            obj["metadata"]["labels"] = {OWNER: mark(source["metadata"]["uid"], identity_of(obj))}
+            obj["metadata"]["labels"] = {LABEL_GITSOURCE: mark(source["metadata"]["uid"], identity_of(obj))}
             made = await client.create(WORKLOADS, obj, "default")
             applied[identity_of(obj)] = made["metadata"]["uid"]
     node.store.put({**source, "status": {"inventory": inventory_entries(applied)}})

@@ -8,8 +8,8 @@ import pytest
 
 from tests.unit.controllers.gitsource_doubles import broken, workload
 from tests.unit.controllers.gitsource_world import INTERVAL_S, LONG_S, Killed, World
+from veil.base.types import LABEL_GITSOURCE
 from veil.errors import GitUnavailable, NodeUnavailable
-from veil.features.gitops.owner import OWNER
 
 pytestmark = pytest.mark.looptime
 
@@ -172,7 +172,7 @@ async def test_copied_labels_make_nothing_removable(world: World) -> None:
     """Case 5."""
     await running(world, workload("web"), workload("other"))
     copied = workload("copy", namespace="shop", labels=deepcopy(world.api.live("web")["metadata"]["labels"]))
-    assert OWNER in copied["metadata"]["labels"]
+    assert LABEL_GITSOURCE in copied["metadata"]["labels"]
     world.api.put(copied)
     world.git.push(workload("other"))
     await world.pass_by()
@@ -337,7 +337,7 @@ async def test_a_field_that_git_does_not_have_goes(world: World) -> None:
     by_hand["spec"]["template"]["containers"][0]["env"] = [{"name": "OLD", "value": "1"}]
     world.api.put(by_hand)
     await running(world, workload("web"))
-    assert set(world.api.live("web")["metadata"]["labels"]) == {OWNER}
+    assert set(world.api.live("web")["metadata"]["labels"]) == {LABEL_GITSOURCE}
     assert "env" not in world.api.live("web")["spec"]["template"]["containers"][0]
 
 

@@ -16,6 +16,7 @@ from tests.unit.node.instances.bindings import binding
 from tests.unit.secrecy.access.whole_node import Whole, whole_node
 from veil.api.extension import WriteHooks
 from veil.base.types import PeerId
+from veil.cli.nodes.features import features_for
 from veil.cluster.mesh.ports import PeerState
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.backups import capability as backups
@@ -26,8 +27,10 @@ from veil.node.duties import Duties
 from veil.node.instances.replicas import desired_instances
 from veil.node.loop import Periodic
 from veil.node.parts import assembly
+from veil.node.parts.feature_ports import ports_for
 from veil.node.parts.forward_references import Duty
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import Features
 from veil.secrecy.access.table import REQUESTS, Content
 
 pytestmark = pytest.mark.looptime
@@ -79,6 +82,7 @@ async def node_with(directory: Path, *capabilities: Capability) -> AsyncIterator
     with (
         patch.object(assembly, "CAPABILITIES", [Mock(return_value=one) for one in capabilities]),
         patch.dict(REQUESTS, dict.fromkeys(("echo/1", "other/1"), (Content.PUBLIC,))),
+        patch("veil.features.FEATURES", ()),
     ):
         async with whole_node(directory) as whole:
             yield whole
@@ -151,7 +155,7 @@ def test_two_that_claim_one_protocol_are_refused_before_either_serves() -> None:
         patch.object(assembly, "CAPABILITIES", [lambda _: Echo(), lambda _: Echo("other", "echo/1", "Other")]),
         pytest.raises(ValueError, match="claim the protocol echo/1"),
     ):
-        assembly._make_capabilities(core)
+        assembly._make_capabilities(core, Features(capabilities={}))
     core.state.mesh.serve.assert_not_called()
 
 
@@ -162,9 +166,12 @@ def test_a_condition_that_is_taken_is_refused() -> None:
 
 async def test_no_listed_capability_takes_a_protocol_of_the_core_parts(tmp_path: Path) -> None:
     listed = assembly.CAPABILITIES
+    features = features_for(Mock(runtime="process"))
     async with node_with(tmp_path) as whole:
         of_the_core = set(whole.world.mesh._handlers)
-        claimed = {protocol for make in listed for protocol in make(whole.node).protocols()}
+        capabilities = [make(whole.node) for make in listed]
+        capabilities += [make(ports_for(name, whole.node)) for name, make in features.capabilities.items()]
+        claimed = {protocol for capability in capabilities for protocol in capability.protocols()}
     assert claimed
     assert claimed.isdisjoint(of_the_core)
 
@@ -194,7 +201,7 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
 async def test_a_change_of_the_sites_wakes_the_services_and_shows_in_the_condition() -> None:
     core, carrier = MagicMock(), Mock(sites=(), proxy_status=Mock(reason="SitePortTaken", message="port 80"))
     core.replicas.hosting.services = carrier
-    sites = SitesCapability(core)
+    sites = SitesCapability(ports_for("web_sites", core))
     loop, health = next(one for one in sites.loops() if one.name == "sites"), health_of(capabilities=[sites])
     assert {*loop.woken_by_kinds} == {"Ingress", "Service", "Secret"}
     assert (await verdict("SitesReady", health)).reason == "NoSites"

@@ -22,7 +22,7 @@ from veil.node.parts.forward_references import Duty
 def local(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
     made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler(), small=None)
     made.settings.directory = tmp_path
-    monkeypatch.setattr(node, "make_local_resources", lambda settings: made)
+    monkeypatch.setattr(node, "make_local_resources", lambda *_: made)
     yield made
     logging.getLogger().removeHandler(made.faults)
 
@@ -39,7 +39,7 @@ async def test_a_node_that_is_stopped_while_it_waits_for_the_chain_closes_what_i
         raise ChainUnavailable("away")
 
     local.chain.start.side_effect = away
-    await node.run_node(Mock(), stop)
+    await node.run_node(Mock(), Mock(), stop)
     assert closed(local) == ["chain", "journal"]
     local.runtime.start_driver.assert_not_called()
 
@@ -47,7 +47,7 @@ async def test_a_node_that_is_stopped_while_it_waits_for_the_chain_closes_what_i
 async def test_a_part_that_refuses_its_settings_leaves_nothing_open(local: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node, "make_parts", Mock(side_effect=ConfigInvalid("too many labels")))
     with pytest.raises(ConfigInvalid, match="too many labels"):
-        await node.run_node(Mock(), asyncio.Event())
+        await node.run_node(Mock(), Mock(), asyncio.Event())
     assert closed(local) == ["runtime", "chain", "journal"]
 
 
@@ -58,7 +58,7 @@ async def test_a_mesh_that_does_not_start_ends_all_parts_once(local: Mock, monke
     monkeypatch.setattr(node, "make_parts", lambda *_: parts)
     monkeypatch.setattr(node, "close_parts", close_parts)
     with pytest.raises(MeshUnavailable, match="the port is taken"):
-        await node.run_node(Mock(), asyncio.Event())
+        await node.run_node(Mock(), Mock(), asyncio.Event())
     close_parts.assert_awaited_once_with(parts)
     assert closed(local) == []
 

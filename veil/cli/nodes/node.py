@@ -96,6 +96,7 @@ def run(directory: Path, log_level: str) -> None:
 async def _run(settings: object) -> None:
     from veil.base.processes.memory import collect_rarely
     from veil.base.settings.node import NodeSettings
+    from veil.cli.nodes.features import features_for
     from veil.cli.ui import words
     from veil.node.node import run_node
 
@@ -105,7 +106,7 @@ async def _run(settings: object) -> None:
     loop = asyncio.get_running_loop()
     for stop_signal in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(stop_signal, stop.set)
-    await run_node(settings, stop, words)
+    await run_node(settings, features_for(settings), stop, words)
 
 
 @node.command("stop-containers", short_help="stop the containers of a stopped node")

@@ -60,10 +60,22 @@ class Reach:
     """What the members that were asked last found at these addresses."""
 
 
-class Mesh(Protocol):
-    """The mesh as one node sees it. Raises MeshUnavailable, DeadlineExceeded, NotFound, DigestMismatch, LimitExceeded."""
+class MeshPeers(Protocol):
+    """Knows the members, and asks them. It serves nothing, and reaches no content."""
 
     peer_id: PeerId
+
+    async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
+        """Asks one peer. The payload is sealed to ``peer`` and opened there, besides the transport's own encryption."""
+        ...
+
+    def members(self) -> list[Member]:
+        """Returns all allowed members, this node included."""
+        ...
+
+
+class Mesh(MeshPeers, Protocol):
+    """The mesh as one node sees it. Raises MeshUnavailable, DeadlineExceeded, NotFound, DigestMismatch, LimitExceeded."""
 
     async def start(self) -> None: ...
 
@@ -91,10 +103,6 @@ class Mesh(Protocol):
         """
         ...
 
-    async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
-        """Asks one peer. The payload is sealed to ``peer`` and opened there, besides the transport's own encryption."""
-        ...
-
     async def put(self, content: bytes) -> Digest:
         """Keeps a content on this node."""
         ...
@@ -116,10 +124,6 @@ class Mesh(Protocol):
 
         There are none if it is reached only over other members.
         """
-        ...
-
-    def members(self) -> list[Member]:
-        """Returns all allowed members, this node included."""
         ...
 
     def reach(self) -> Reach: ...

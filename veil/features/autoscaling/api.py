@@ -7,16 +7,16 @@ from veil.cluster.channel.remarks import remark
 from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.autoscalers import KIND, scaling
 from veil.model.manifest.withheld import withheld_from
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 
 
-def autoscaling_api(store: ObjectStore) -> ApiExtension:
+def autoscaling_api(store: FeatureStore) -> ApiExtension:
     """Returns the extension."""
     return ApiExtension(writes=_ScaledWrites(store))
 
 
 class _ScaledWrites(WriteHooks):
-    def __init__(self, store: ObjectStore) -> None:
+    def __init__(self, store: FeatureStore) -> None:
         self._store = store
 
     def spec_fields(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
@@ -31,7 +31,7 @@ class _ScaledWrites(WriteHooks):
             warn_of_count(applied, live, self._store)
 
 
-def kept_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
+def kept_count(new: Obj, live: Obj | None, store: FeatureStore) -> Obj:
     """Returns the field ``replicas`` of ``live``, if the Workload ``new`` sets none and an autoscaler may have set them.
 
     Only a home node can read what an autoscaler scales, so on other nodes any autoscaler of the namespace counts.
@@ -45,7 +45,7 @@ def kept_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
     return {}
 
 
-def warn_of_count(written: Obj, workload: Obj, store: ObjectStore) -> None:
+def warn_of_count(written: Obj, workload: Obj, store: FeatureStore) -> None:
     """Warns if ``written`` sets the replicas of the valid ``workload`` although an autoscaler scales it.
 
     0 gets no warning, because that is how users pause an autoscaler.

@@ -8,29 +8,29 @@ from veil.features.autoscaling.api import autoscaling_api
 from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import InstanceUse
 
 
 class AutoscalingCapability(Capability):
     """Scales workloads where this node acts, and shows the autoscalers' statuses on all home nodes."""
 
-    def __init__(self, node: CoreParts) -> None:
-        state = node.state
-        clock = node.local.clock
-        self._settings = node.local.settings
+    def __init__(self, node: FeaturePorts) -> None:
+        clock = node.clock
+        self._settings = node.settings
         self._statuses = AutoscalerStatuses(
-            mesh=state.mesh,
-            access=state.view.access,
-            store=state.store,
-            events=state.reports.events,
-            acting=state.acting,
+            mesh=node.mesh,
+            access=node.view.access,
+            store=node.store,
+            events=node.events,
+            acting=node.acting,
             clock=clock,
         )
         self._autoscalers = Autoscalers(
-            state.store, state.view, clock, statuses=self._statuses, use=node.protocols.use, apply=node.writers.writer.apply
+            node.store, node.view, clock, statuses=self._statuses, use=node.granted(InstanceUse).source, apply=node.writer.apply
         )
-        self._api = autoscaling_api(state.store)
+        self._api = autoscaling_api(node.store)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -43,3 +43,6 @@ class AutoscalingCapability(Capability):
 
     def api(self) -> ApiExtension:
         return self._api
+
+
+CAPABILITY = AutoscalingCapability

@@ -12,7 +12,7 @@ from veil.features.backups.metrics import backup_metrics
 from veil.model.manifest.backups import backup_rules
 from veil.model.manifest.steering import restoring_of
 from veil.model.store.backups.records import RECORD, as_record, rules_name, rules_to_record
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 
 
@@ -51,7 +51,7 @@ class RecordWriter(Protocol):
     async def delete(self, obj: Obj) -> bool: ...
 
 
-def backups_api(source: BackupSource, store: ObjectStore, writer: RecordWriter, clock: Clock) -> ApiExtension:
+def backups_api(source: BackupSource, store: FeatureStore, writer: RecordWriter, clock: Clock) -> ApiExtension:
     """Returns the extension."""
     route = partial(ObjectRoute, kind=CLAIM, no_dry_run=_no_dry_run)
     return ApiExtension(
@@ -89,7 +89,7 @@ async def _cancel(source: BackupSource, namespace: str, name: str, query: Query)
 
 
 class _RuleWrites(WriteHooks):
-    def __init__(self, store: ObjectStore, writer: RecordWriter, clock: Clock) -> None:
+    def __init__(self, store: FeatureStore, writer: RecordWriter, clock: Clock) -> None:
         self._store = store
         self._writer = writer
         self._clock = clock
@@ -107,7 +107,7 @@ def check_rules(obj: Obj, live: Obj | None) -> None:
         raise Conflict("a restore is running, and needs the annotation veil.dev/backup", hint="remove it when that has ended")
 
 
-async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: RecordWriter, now_s: float) -> tuple[str, ...]:
+async def record_rules(obj: Obj, live: Obj | None, store: FeatureStore, writer: RecordWriter, now_s: float) -> tuple[str, ...]:
     """Writes the backup rules of ``obj`` to the chain if they have changed.
 
     Returns warnings for the client. Raises what the writer raises.

@@ -7,10 +7,10 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.store.backups.conditions import backup_condition, has_stopped
 from veil.model.store.backups.records import backed_claims, state_of
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 
 
-def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:
+def backup_metrics(store: FeatureStore, now_s: float) -> Iterator[Metric]:
     """Yields the metrics of backups. A claim without a backup ages from its annotation on, so that it raises the same alarm."""
     labels = ["namespace", "claim"]
     age = GaugeMetricFamily("veil_backup_age_seconds", "Age of a claim's newest backup, or else of its rule.", labels=labels)

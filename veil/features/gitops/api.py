@@ -10,19 +10,19 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 from veil.api.extension import ApiExtension
 from veil.base.types import Obj
 from veil.features.gitops.owned_fields import SYNC, without_dropped
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 
 MANAGERS = {SYNC: without_dropped}
 
 _STATES = {"True": 1, "False": 0}
 
 
-def gitops_api(store: ObjectStore, preview: Callable[[str, str], Awaitable[Obj]]) -> ApiExtension:
+def gitops_api(store: FeatureStore, preview: Callable[[str, str], Awaitable[Obj]]) -> ApiExtension:
     """Returns the extension. ``preview`` works out what the newest commit of a source would change."""
     return ApiExtension(subresources={"preview": preview}, managers=MANAGERS, metrics=partial(_metrics, store))
 
 
-def _metrics(store: ObjectStore) -> Iterator[Metric]:
+def _metrics(store: FeatureStore) -> Iterator[Metric]:
     labels = ["namespace", "gitsource"]
     ready = GaugeMetricFamily("veil_gitsource_ready", "1 while the newest commit is applied.", labels=labels)
     synced = GaugeMetricFamily(

@@ -9,27 +9,27 @@ from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.previews import Previews
 from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import GitSources
 
 
 class GitOpsCapability(Capability):
     """Shows the statuses of GitSources on all home nodes, and what their next commits would change."""
 
-    def __init__(self, node: CoreParts) -> None:
-        local = node.local
-        state = node.state
-        settings = node.local.settings
-        self._sources = Sources(mesh=state.mesh, access=state.view.access, store=state.store, acting=state.acting)
+    def __init__(self, node: FeaturePorts) -> None:
+        settings = node.settings
+        git_sources = node.granted(GitSources)
+        self._sources = Sources(mesh=node.mesh, access=node.view.access, store=git_sources.store, acting=node.acting)
         previews = Previews(
-            state.store,
-            local.endpoint.socket,
+            git_sources.store,
+            git_sources.api_socket,
             settings.directory / "previews",
-            operator=local.chain.operator,
+            operator=node.operator,
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
         )
-        self._api = gitops_api(state.store, previews.preview)
+        self._api = gitops_api(node.store, previews.preview)
 
     def loops(self) -> list[Periodic]:
         return [Periodic("GitSources", self._sources.sync, SOURCES_S, needs_chain=True, woken_by_mesh=True)]
@@ -39,3 +39,6 @@ class GitOpsCapability(Capability):
 
     def api(self) -> ApiExtension:
         return self._api
+
+
+CAPABILITY = GitOpsCapability

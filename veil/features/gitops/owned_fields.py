@@ -8,8 +8,8 @@ import base64
 import hashlib
 from copy import deepcopy
 
-from veil.base.types import ALIAS, Obj
-from veil.features.gitops.owner import OWNER, Identity, mark
+from veil.base.types import ALIAS, LABEL_GITSOURCE, Obj
+from veil.features.gitops.owner import Identity, mark
 from veil.model.kube_rules.field_paths import ITEM, Path, fields_of, remove_field
 from veil.model.manifest.git_sources import FIELD_LIST, FROM_GIT, PERSONAL, lists_fields
 from veil.model.manifest.validation.editors import with_mark
@@ -38,7 +38,7 @@ def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
     metadata = sent["metadata"]
     notes = {name: text for name, text in (metadata.pop("annotations", None) or {}).items() if name not in _NODES}
     digests = "".join(sorted(map(_digest, _stated_paths(with_mark(sent, wanted=False)))))
-    metadata["labels"] = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
+    metadata["labels"] = {**(metadata.get("labels") or {}), LABEL_GITSOURCE: mark(source_uid, identity)}
     metadata["annotations"] = notes | {FROM_GIT: ",".join([*sorted(notes), FIELD_LIST + digests])}
     return sent
 

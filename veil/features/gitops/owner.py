@@ -7,9 +7,8 @@ to another object it says nothing. It confirms that an object of the inventory i
 import hashlib
 from collections.abc import Iterable
 
-from veil.base.types import Obj
+from veil.base.types import LABEL_GITSOURCE, Obj
 
-OWNER = "veil.dev/gitsource"
 MARK_DIGITS = 32
 
 Identity = tuple[str, str, str]
@@ -23,7 +22,7 @@ def mark(source_uid: str, identity: Identity) -> str:
 
 def is_owned(obj: Obj | None, source_uid: str, identity: Identity) -> bool:
     """True if the source has marked this object."""
-    return obj is not None and (obj["metadata"].get("labels") or {}).get(OWNER) == mark(source_uid, identity)
+    return obj is not None and (obj["metadata"].get("labels") or {}).get(LABEL_GITSOURCE) == mark(source_uid, identity)
 
 
 def owner_of(obj: Obj, source_uids: Iterable[str], identity: Identity) -> str:

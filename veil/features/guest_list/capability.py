@@ -28,8 +28,8 @@ from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.containers import container_status
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
 from veil.secrecy.placement.reasons import NODE_LOST
 
 log = logging.getLogger(__name__)
@@ -43,12 +43,12 @@ _UNREACHABLE = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its no
 
 
 class GuestListCapability(Capability):
-    def __init__(self, node: CoreParts) -> None:
-        self._state = node.state
-        self._clock = node.local.clock
-        self._peer = node.local.identity.peer_id
+    def __init__(self, node: FeaturePorts) -> None:
+        self._node = node
+        self._clock = node.clock
+        self._peer = node.peer
         self._hosted = HostedGuests(node)
-        node.state.store.unwritten_kinds.add(GUEST)  # not on disk: a confidential image's name must not outlive its replica
+        node.store.keep_off_disk(GUEST)  # a confidential image's name must not outlive its replica
         self._answers: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
         """The digest of each other machine's last answer, and its guests."""
         self._asked_s: dict[PeerId, float] = {}
@@ -65,7 +65,7 @@ class GuestListCapability(Capability):
         return {GUESTS: CheckedHandler(self._check, self._serve)}
 
     async def _check(self, sender: PeerId, payload: bytes) -> GuestsQuestion:
-        if not self._state.view.access.are_siblings(self._peer, sender):
+        if not self._node.view.access.are_siblings(self._peer, sender):
             raise Forbidden("a node lists its guests only for its own organisation")
         return decode(payload, GuestsQuestion)
 
@@ -75,7 +75,7 @@ class GuestListCapability(Capability):
         return b"" if sha256(answer) == question.known else answer
 
     async def _ask_siblings(self) -> None:
-        siblings = self._state.view.access.siblings(self._peer)
+        siblings = self._node.view.access.siblings(self._peer)
         self._answers = {peer: self._answers[peer] for peer in siblings if peer in self._answers}
         siblings.sort(key=lambda peer: self._asked_s.get(peer, -math.inf))
         await asyncio.gather(*map(self._ask, siblings[:ASKED_AT_ONCE]))
@@ -84,15 +84,15 @@ class GuestListCapability(Capability):
         known_digest, guests = self._answers.get(peer, (b"", ()))
         self._asked_s[peer] = self._clock.monotonic_s()
         try:
-            if answer := await self._state.mesh.request(peer, GUESTS, encode(GuestsQuestion(known=known_digest))):
+            if answer := await self._node.mesh.request(peer, GUESTS, encode(GuestsQuestion(known=known_digest))):
                 self._answers[peer] = sha256(answer), decode(answer, GuestList).guests
         except VeilError as error:
             log.debug("%s does not list its guests: %s", peer_id_text(peer)[-8:], error.message)
             self._answers[peer] = b"", tuple(map(_as_unreachable, guests))
 
     async def _update_store(self) -> None:
-        store = self._state.store
-        organisations = self._state.guests
+        store = self._node.store
+        organisations = self._node.guests
         wanted = {}
         placed = [(peer, guest) for peer, (_, guests) in self._answers.items() for guest in guests]
         placed += [(self._peer, guest) for guest in self._hosted.all()]
@@ -119,7 +119,7 @@ class GuestListCapability(Capability):
         A task pool's labels would hide the guest in lists of pods. So the result is also empty unless the workload and the guest
         agree on whether it is a pool's slot.
         """
-        workload = find_public(self._state.store, "Workload", guest.namespace, guest.alias or guest.workload)
+        workload = find_public(self._node.store, "Workload", guest.namespace, guest.alias or guest.workload)
         if workload is None or is_pool(workload) != guest.is_slot:
             return {}
         return {"uid": workload["metadata"]["uid"], "labels": workload["metadata"].get("labels", {})}
@@ -132,7 +132,7 @@ class GuestListCapability(Capability):
         instance = new_instance(workload, guest.generation, guest.replica)
         instance["metadata"]["labels"][LABEL_BORROWER] = borrower
         status = plain_status(guest.status, before) | {
-            "node": self._state.viewpoint.name_of(peer),
+            "node": self._node.viewpoint.name_of(peer),
             "peer": peer_id_text(peer),
             "containers": list(map(container_status, guest.reports)),
             "conditions": instance_conditions(guest.status, "Placed", before.get("conditions", []), self._clock.now_s()),
@@ -149,3 +149,6 @@ class GuestListCapability(Capability):
 
 def _as_unreachable(guest: HostedGuest) -> HostedGuest:
     return guest if guest.status.phase in ("Succeeded", "Failed") else replace(guest, status=_UNREACHABLE, reports=())
+
+
+CAPABILITY = GuestListCapability

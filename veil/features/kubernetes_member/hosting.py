@@ -9,7 +9,7 @@ from veil.features.kubernetes_member.guard import heartbeat
 from veil.features.kubernetes_member.instances.agent import PodAgent
 from veil.features.kubernetes_member.instances.starts import PodSetup
 from veil.features.kubernetes_member.kinds import PODS, QUOTAS
-from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.features.kubernetes_member.namespace import KubernetesNamespace, account_config
 from veil.features.kubernetes_member.network.networks import PodNetworks
 from veil.features.kubernetes_member.network.trial import NOT_ENFORCED, PUBLIC_ADDRESSES, PolicyTrial
 from veil.features.kubernetes_member.objects.refusal import gives_gpus, refusal
@@ -17,7 +17,6 @@ from veil.features.kubernetes_member.objects.surroundings import PodSurroundings
 from veil.features.kubernetes_member.room import keeper
 from veil.features.kubernetes_member.room.capacity import HeldCapacity
 from veil.host.agent.machine.consent import Consent
-from veil.host.agent.machine.image_pulls import ImagePolicy
 from veil.host.agent.plan.builds import Builds
 from veil.host.agent.volumes.data_directories import KeptData
 from veil.host.services.gateway_supervisor import GatewaySupervisor
@@ -27,9 +26,7 @@ from veil.model.wire.site_rules import SiteRefusal, SiteRule
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
-from veil.node.parts.cluster_state import ClusterState
-from veil.node.parts.forward_references import ForwardReferences
-from veil.node.parts.local_resources import LocalResources
+from veil.node.ports.hosting import ForeignRuntime, HostingPorts
 from veil.node.runtimes import registries_of
 from veil.secrecy.placement.settings import PRESETS
 
@@ -42,19 +39,12 @@ class PodHosting:
 
     slots = None
 
-    def __init__(
-        self,
-        local: LocalResources,
-        namespace: KubernetesNamespace,
-        state: ClusterState,
-        images: ImagePolicy,
-        forward: ForwardReferences,
-    ) -> None:
-        settings = local.settings
-        clock = local.clock
-        cluster = local.settings.kubernetes
+    def __init__(self, node: HostingPorts, namespace: KubernetesNamespace) -> None:
+        settings = node.settings
+        clock = node.clock
+        cluster = settings.kubernetes
         self._settings = settings
-        self._state = state
+        self._node = node
         self._pods = Mirror(namespace, PODS)
         self._quotas = Mirror(namespace, QUOTAS)
         self._heartbeat = heartbeat.LeaseHeartbeat(namespace, clock, PRESETS[settings.preset].lease_s)
@@ -68,10 +58,10 @@ class PodHosting:
         )
         self._keeper = keeper.PlaceholderKeeper(namespace, self.capacity, clock, cluster)
         self._installation = installation.InstallationCheck(namespace, namespace.name)
-        self._trial = PolicyTrial(namespace, local.random, settings=cluster)
-        self.offers = offers_of(settings, Consent(), local.classes)
+        self._trial = PolicyTrial(namespace, node.random, settings=cluster)
+        self.offers = offers_of(settings, Consent(), node.classes)
         self.builds = Builds(None, registries_of(settings))
-        self.services = GatewaySupervisor(settings.directory, clock, on_served=forward.services_waker())
+        self.services = GatewaySupervisor(settings.directory, clock, on_served=node.on_served)
         self._networks = PodNetworks(namespace, self.services, clock, settings=cluster, allowed=settings.network_allow)
         surroundings = PodSurroundings(
             node=settings.name, settings=cluster, grace_max_s=settings.grace_max_s, registry_hosts=settings.registry_hosts
@@ -80,9 +70,9 @@ class PodHosting:
             namespace,
             clock,
             settings.directory / RECORDS,
-            forward.status_changed,
-            setup=PodSetup(surroundings=surroundings, networks=self._networks, image_policy=images),
-            on_gone=forward.instance_gone,
+            node.on_status,
+            setup=PodSetup(surroundings=surroundings, networks=self._networks, image_policy=node.images),
+            on_gone=node.on_gone,
         )
         self.meter = self.agent.meter
         self._tasks = TaskSet()
@@ -91,10 +81,10 @@ class PodHosting:
         """Returns no share: the pods that hold a Kubernetes member's room give way to the cluster's own, so it is never fixed."""
 
     def accepts(self, workload: ObjectId) -> bool:
-        return self._trial.is_isolating or self._state.viewpoint.owns(workload)
+        return self._trial.is_isolating or self._node.owns(workload)
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
-        own = self._state.viewpoint.owns(workload)
+        own = self._node.owns(workload)
         return not refusal(needs, self._settings.kubernetes, own=own, registry_hosts=self._settings.registry_hosts)
 
     def has_gpus(self, key: ReplicaKey, resources: Resources) -> bool:
@@ -110,7 +100,7 @@ class PodHosting:
         Other organisations' Instances are among them once the test of the cluster's network isolation has failed. They stay while
         that test is open, as after each start.
         """
-        if self._trial.verdict not in (NOT_ENFORCED, PUBLIC_ADDRESSES) or not self._state.follower.caught_up:
+        if self._trial.verdict not in (NOT_ENFORCED, PUBLIC_ADDRESSES) or not self._node.has_read_chain():
             return self.agent.given_up
         return self.agent.given_up.union(key for key in self.agent.statuses() if not self.accepts(key.object_id))
 
@@ -147,5 +137,17 @@ class PodHosting:
 
         A node that keeps restarting before that ends no replica, so the guard that watches the heartbeat has to.
         """
-        if self._state.follower.caught_up:
+        if self._node.has_read_chain():
             await self._heartbeat.sync()
+
+
+class KubernetesRuntime(KubernetesNamespace, ForeignRuntime):
+    """Takes the place of a container runtime in a node that is a pod."""
+
+    def hosting(self, node: HostingPorts) -> PodHosting:
+        return PodHosting(node, self)
+
+
+def open_runtime() -> KubernetesRuntime:
+    """Returns the client of this pod's own namespace. Raises ConfigInvalid outside of a pod that has a service account."""
+    return KubernetesRuntime(account_config())

@@ -3,19 +3,24 @@
 from veil.api.extension import ApiExtension
 from veil.features.overview.cluster import ClusterOverview
 from veil.features.overview.datasets import ServedDatasets
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.council import CouncilVote
+from veil.node.ports.granted import KeyOutlook
 
 
 class OverviewCapability(Capability):
     """Answers the console's first screen."""
 
-    def __init__(self, node: CoreParts) -> None:
-        local = node.local
-        state = node.state
-        outlook = node.keys.budget.outlook
-        self._overview = ClusterOverview(local.settings, local.chain, state.projection, state.store, outlook, local.clock)
-        self._datasets = ServedDatasets(local.settings, local.clock)
+    def __init__(self, node: FeaturePorts) -> None:
+        outlook = node.granted(KeyOutlook).read
+        self._overview = ClusterOverview(
+            node.settings, node.granted(CouncilVote), node.projection, node.store, outlook, node.clock
+        )
+        self._datasets = ServedDatasets(node.settings, node.clock)
 
     def api(self) -> ApiExtension:
         return ApiExtension(overview=self._overview, datasets=self._datasets)
+
+
+CAPABILITY = OverviewCapability

@@ -4,21 +4,20 @@ import asyncio
 from collections.abc import Callable
 
 from veil.base.settings.node import NodeSettings
-from veil.base.types import Clock, Obj
-from veil.cluster.chain.client import RegistryChain
-from veil.cluster.chain.organisations.council import Council
+from veil.base.types import Address, Clock, Obj
 from veil.cluster.chain.records import Right, organisation_role, role_address
 from veil.cluster.light_client.sources import reads_through_seats
 from veil.cluster.members_chain.files import ChainFiles
-from veil.errors import Forbidden, Untrusted, VeilError
-from veil.model.store.objects import ObjectStore
-from veil.model.store.projection import Projection
+from veil.errors import VeilError
+from veil.model.store.readers import ProjectionReader
 from veil.model.wire.objects import namespace_id
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.founding import report as parts
-from veil.node.founding.answers import members_answers, read_answers
-from veil.node.founding.approval import GAINS, approve_heard, cluster_at, invitation_fields, requests_of
+from veil.node.founding.answers import read_answers
+from veil.node.founding.approval import GAINS, invitation_fields
 from veil.node.founding.survival import TWO_ORGANISATIONS
+from veil.node.ports.council import CouncilVote
+from veil.node.ports.store import FeatureStore
 
 KEPT_S = 4.0
 """How long one report answers all users. Making it costs calls to the chain."""
@@ -36,15 +35,14 @@ class ClusterOverview:
     def __init__(
         self,
         settings: NodeSettings,
-        chain: RegistryChain,
-        projection: Projection,
-        store: ObjectStore,
+        vote: CouncilVote,
+        projection: ProjectionReader,
+        store: FeatureStore,
         outlook: Callable[[], Obj | None],
         clock: Clock,
     ) -> None:
         self._directory = settings.directory
-        self._is_open = "members" in settings.api_approvals
-        self._chain = chain
+        self._vote = vote
         self._projection = projection
         self._store = store
         self._outlook = outlook
@@ -60,14 +58,7 @@ class ClusterOverview:
             return self._cached[1]
 
     async def approve(self, name: str, words: str) -> Obj:
-        if not self._is_open:
-            hint = "run `veil approve` on its machine, or add members to VEIL_API_APPROVALS there"
-            raise Forbidden("this node approves no joiners through its API", hint=hint)
-        cluster = await cluster_at(self._directory, members_answers(self._directory), self._chain)
-        try:
-            fields = await approve_heard(cluster, await requests_of(cluster.council, name), words)
-        except Untrusted as error:
-            raise Forbidden(error.message, hint=error.hint) from error
+        fields = await self._vote.approve(name, words)
         async with self._making:  # a report that is being made may lack the vote
             self._cached = None
         return fields
@@ -76,7 +67,12 @@ class ClusterOverview:
         answers = read_answers(self._directory)
         terms = ConsentFiles(self._directory).membership()
         report = parts.empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
-        report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
+        report |= {
+            "invitations": [],
+            "approvesHere": self._vote.is_open,
+            "decisions": self._outlook(),
+            "accounts": self._accounts(),
+        }
         report["rights"] = {namespace["metadata"]["name"]: self._rights(namespace) for namespace in self._store.list("Namespace")}
         parts.add_members(report, self._projection)
         parts.add_keys(report, self._store.list("KeyEpoch"), self._store.list("Node"))
@@ -87,14 +83,14 @@ class ClusterOverview:
                 if not reads_through_seats(self._directory):
                     parts.add_survival(report)
                 if (address := self._projection.council()) is not None:
-                    await self._add_invitations(report, Council(self._chain, address))
+                    await self._add_invitations(report, address)
         except (VeilError, OSError):
             report["next"].append(CHAIN_SILENT)
         return report | {"advice": parts.advice_for(report) + [TWO_ORGANISATIONS] * (len(report["organisations"]) == 2)}
 
-    async def _add_invitations(self, report: Obj, council: Council) -> None:
-        invitations = await council.invitations()
-        voter = await council.voter_of(self._chain.operator) if invitations else None
+    async def _add_invitations(self, report: Obj, council: Address) -> None:
+        invitations = await self._vote.invitations(council)
+        voter = await self._vote.voter(council) if invitations else None
         parts.add_invitations(report, self._projection, invitations)
         for invitation in invitations:
             if not invitation.request:

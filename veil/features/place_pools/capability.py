@@ -15,8 +15,9 @@ from veil.model.store.objects import WatchEvent
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.placement.takeovers import OfferedPlaces
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import PoolPlacement, SealedResources
 from veil.secrecy.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_workload
 
@@ -35,15 +36,15 @@ QUEUED_MAX = 65_536
 class PlacePoolsCapability(Capability):
     """Makes pools for the replicas that wait for the committee. Each replica gets one pool at most."""
 
-    def __init__(self, node: CoreParts) -> None:
-        self._state = node.state
-        placement = node.replicas.placement
-        writer = node.writers.writer
-        self._random = placement.local.random
+    def __init__(self, node: FeaturePorts) -> None:
+        self._node = node
+        placement = node.granted(PoolPlacement)
+        self._open_resources = node.granted(SealedResources).open
+        self._random = node.random
         self._host = PoolHost(
-            settings=placement.local.settings,
-            create=writer.create_without_template,
-            delete=writer.delete,
+            settings=placement.settings,
+            create=placement.create_pool,
+            delete=node.writer.delete,
             generation=self._generation,
             placed=placement.placement_of,
             tell=placement.tell_coordinator,
@@ -55,8 +56,8 @@ class PlacePoolsCapability(Capability):
         self._has_news = False
         self._running: dict[ObjectId, tuple[PlacePool, asyncio.Task[None]]] = {}
         self._left_over: set[ObjectId] = set()
-        node.state.store.subscribe("Instance", self._on_instance_event)
-        node.state.reports.on_unshown = self._on_unshown_report
+        node.store.subscribe("Instance", self._on_instance_event)
+        placement.follow_unshown(self._on_unshown_report)
         placement.follow_queue(self._on_queue_report)
 
     def loops(self) -> list[Periodic]:
@@ -80,7 +81,7 @@ class PlacePoolsCapability(Capability):
             self._has_news = True
 
     def _generation(self, workload_id: ObjectId) -> Generation | None:
-        workload = find_workload(self._state.view, workload_id)
+        workload = find_workload(self._node.view, workload_id)
         return workload.generation if workload is not None else None
 
     def _on_instance_event(self, event: WatchEvent) -> None:
@@ -92,7 +93,7 @@ class PlacePoolsCapability(Capability):
             self._pooled.discard(key)
 
     async def _make_pools(self) -> None:
-        if not self._has_news or not are_allowed(self._state.view) or self._state.follower.standstill is not None:
+        if not self._has_news or not are_allowed(self._node.view) or self._node.follower.standstill is not None:
             return
         for _ in range(WAITS_MAX):
             self._has_news = False
@@ -119,23 +120,24 @@ class PlacePoolsCapability(Capability):
                 by_workload.setdefault(key.object_id, []).append(key)
         waiting = []
         for workload_id, keys in by_workload.items():
-            workload = find_workload(self._state.view, workload_id)
-            if workload is None or not self._state.acting.acts(workload.envelope.namespace):
+            workload = find_workload(self._node.view, workload_id)
+            if workload is None or not self._node.acting.acts(workload.envelope.namespace):
                 continue
             with suppress(VeilError):
-                if (resources := await self._state.contents.resources(workload.envelope)) is not None:
+                if (resources := await self._open_resources(workload.envelope)) is not None:
                     waiting.append(WaitingWorkload(workload.envelope, resources, tuple(keys)))
         return waiting
 
     async def _sweep(self) -> None:
         """Deletes abandoned pools: those that were on the chain at two sweeps in a row, and that this process does not run."""
-        envelopes = filter(None, map(envelope_of, self._state.projection.objects(WORKLOAD)))
+        envelopes = filter(None, map(envelope_of, self._node.projection.objects(WORKLOAD)))
         pools = {
-            envelope.object_id: envelope
-            for envelope in envelopes
-            if envelope.pool and self._state.acting.acts(envelope.namespace)
+            envelope.object_id: envelope for envelope in envelopes if envelope.pool and self._node.acting.acts(envelope.namespace)
         }
         before = self._left_over
         self._left_over = pools.keys() - self._running.keys()
         for pool_id in before & self._left_over:
             await delete_pool(self._host, pools[pool_id])
+
+
+CAPABILITY = PlacePoolsCapability

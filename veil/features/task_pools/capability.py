@@ -16,9 +16,9 @@ from veil.model.wire.compatibility import TASK_POOLS
 from veil.model.wire.objects import KINDS, namespace_id, object_id
 from veil.model.wire.peers.tasks import TASK_NEWS, TASKS
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
-from veil.node.parts.home_images import home_images
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import SecretsByName, TaskSlots
 from veil.secrecy.placement.settings import PRESETS
 
 SYNC_S = 2.0
@@ -34,30 +34,30 @@ class TasksCapability(Capability):
     The chain names exactly one first home node, whereas two nodes could each take themselves for the first that is alive.
     """
 
-    def __init__(self, node: CoreParts) -> None:
-        state = node.state
-        local = node.local
-        slots = node.replicas.hosting.slots
-        self._state = state
+    def __init__(self, node: FeaturePorts) -> None:
+        pools = node.granted(TaskSlots)
+        slots = pools.slots
+        self._node = node
         home = TaskHome(
-            table=local.journal.task_objects,
-            store=state.store,
-            holders=state.reports.holders,
-            clock=local.clock,
-            random=local.random,
+            table=pools.table,
+            store=node.store,
+            find_secret=node.granted(SecretsByName).find,
+            holders=pools.holders,
+            clock=node.clock,
+            random=node.random,
             ask=partial(self._request, TASKS),
             acts=self._acts,
-            has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
+            has_pools=lambda: TASK_POOLS.is_in(node.view.policy().least_version),
             namespace_uid=self._namespace_uid,
-            public_name=partial(node.state.projection.names.public_name, "Workload"),
-            images=partial(home_images, local.settings.directory, state.viewpoint),
-            on_run=state.reports.note_task,
-            wake=partial(node.forward.wake, _SCHEDULING),
-            lease_s=PRESETS[local.settings.preset].lease_s,
+            public_name=pools.public_name,
+            images=pools.images,
+            on_run=pools.note_task,
+            wake=partial(node.wake, _SCHEDULING),
+            lease_s=PRESETS[node.settings.preset].lease_s,
         )
         self._tasks = TaskScheduler(home)
-        self._sizing = PoolSizing(self._tasks.queues, local.clock, acts=home.acts, apply=node.writers.claims.apply)
-        self._desk = TaskDesk(slots, local.random, partial(self._request, TASK_NEWS)) if slots else None
+        self._sizing = PoolSizing(self._tasks.queues, node.clock, acts=home.acts, apply=pools.writer.apply)
+        self._desk = TaskDesk(slots, node.random, partial(self._request, TASK_NEWS)) if slots else None
 
     def loops(self) -> list[Periodic]:
         return [
@@ -83,7 +83,7 @@ class TasksCapability(Capability):
             await self._desk.tend()
 
     async def _check(self, peer: PeerId, payload: bytes) -> tuple[TaskDesk, AskedTasks]:
-        if self._desk is None or not self._state.follower.caught_up:
+        if self._desk is None or not self._node.follower.caught_up:
             raise NodeUnavailable("this node runs no tasks now")
         return self._desk, await self._desk.check(peer, payload)
 
@@ -92,17 +92,20 @@ class TasksCapability(Capability):
         return await desk.answer(asked)
 
     async def _request(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        if peer == self._state.mesh.peer_id:
+        if peer == self._node.mesh.peer_id:
             return await self.protocols()[protocol](peer, payload)
-        return await self._state.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
+        return await self._node.mesh.request(peer, protocol, payload, deadline_s=DEADLINE_S)
 
     def _acts(self, name: str) -> bool:
-        access = self._state.view.access
-        own = self._state.mesh.peer_id
+        access = self._node.view.access
+        own = self._node.mesh.peer_id
         namespace = namespace_id(name)
         return access.homes(namespace)[:1] == (own,) and access.writes(own, namespace)
 
     def _namespace_uid(self, name: str) -> str:
-        row = self._state.projection.object(KINDS["Namespace"], object_id(name, ""))
+        row = self._node.projection.object(KINDS["Namespace"], object_id(name, ""))
         envelope = envelope_of(row) if row is not None else None
         return envelope.uid.hex() if envelope is not None else ""
+
+
+CAPABILITY = TasksCapability

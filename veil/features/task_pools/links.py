@@ -193,7 +193,7 @@ class HostLinks:
                 continue
             try:
                 images = self._images(task["metadata"]["namespace"], task["spec"]["template"])
-                orders.append(order_of(holder, run, task, self._store, images))
+                orders.append(order_of(holder, run, task, self._records.contents_for(task), images))
             except (Forbidden, ImageUnavailable, LimitExceeded) as error:
                 self._records.write([as_failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
         return tuple(orders)

@@ -3,8 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from veil.base.types import Figures, Obj
-from veil.features.gitops.owner import OWNER
+from veil.base.types import LABEL_GITSOURCE, Figures, Obj
 from veil.model.kube_rules.selectors import by_labels
 from veil.model.manifest.ending import is_to_end
 from veil.model.manifest.kubernetes.task_pools import POOL
@@ -32,7 +31,7 @@ class Shape:
 
 def selects(pool: Shape, labels: Obj, spec: Obj) -> bool:
     """True if the pool is meant for a Workload. Every home node has to see what a CronJob or a GitSource has made."""
-    if not is_to_end(spec) or spec.get("trial") or LABEL_CRONJOB in labels or OWNER in labels:
+    if not is_to_end(spec) or spec.get("trial") or LABEL_CRONJOB in labels or LABEL_GITSOURCE in labels:
         return False
     if spec["template"].get("restartPolicy", "Always") == "Always":  # a server with `once` ends only with its node
         return False

@@ -9,7 +9,7 @@ from veil.base.types import Clock, Figures, Obj, Random
 from veil.errors import InvalidInput
 from veil.features.task_pools.matching import Shape, obstacle
 from veil.features.task_pools.records import TaskRecords, name_of, task_of
-from veil.features.task_pools.runs import as_assigned, as_waiting, contents_for
+from veil.features.task_pools.runs import as_assigned, as_waiting
 from veil.host.agent.status import OBJECT_MISSING
 from veil.model.manifest.kubernetes.task_pools import POOL, SLOTS_MAX, bounds_of, broken, is_pool
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -150,7 +150,7 @@ class TaskQueues:
             return NO_SLOT, f"{pool_title} is gone: apply it again, or delete this task"
         if why := obstacle(pool, Shape(task["spec"], size)):
             return NO_SLOT, f"{pool_title} has changed, and {why}"
-        contents = contents_for(task, self._store)
+        contents = self._records.contents_for(task)
         if absent := missing_references(task["spec"]["template"], contents):
             return OBJECT_MISSING, f"its namespace has no {absent[0]}"
         if any(claim.get(ONE_POD) for claim in contents.get(CLAIM, {}).values()):

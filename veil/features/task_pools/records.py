@@ -8,9 +8,12 @@ from collections.abc import Callable, Sequence
 
 from veil.base.types import Obj
 from veil.model.manifest.kubernetes.task_pools import POOL, is_task
+from veil.model.manifest.references import Objects, gather_contents
 from veil.model.store.groups import Name
 from veil.model.store.journal.tasks import TaskObjects
-from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.store.objects import WatchEvent
+from veil.node.ports.granted import FindSecret
+from veil.node.ports.store import FeatureStore
 
 
 def name_of(obj: Obj) -> Name:
@@ -28,10 +31,13 @@ class TaskRecords:
     ``namespace_uid`` returns a namespace's uid on the chain; empty for a namespace that the chain lacks.
     """
 
-    def __init__(self, table: TaskObjects, store: ObjectStore, namespace_uid: Callable[[str], str]) -> None:
+    def __init__(
+        self, table: TaskObjects, store: FeatureStore, find_secret: FindSecret, namespace_uid: Callable[[str], str]
+    ) -> None:
         self.store = store
         self.namespace_uid = namespace_uid
         self._table = table
+        self._find_secret = find_secret
         self._is_writing = False
         self._touched: set[Name] = set()
         """The tasks that another part of the node has changed in the store."""
@@ -39,6 +45,15 @@ class TaskRecords:
         self.on_touched: Callable[[], None] = lambda: None
         for kind in ("Workload", "Instance"):
             store.subscribe(kind, self._on_store_event)
+
+    def contents_for(self, task: Obj) -> Objects:
+        """Returns the present contents of the objects that the task's template names."""
+        namespace = task["metadata"]["namespace"]
+
+        def find(kind: str, name: str) -> Obj | None:
+            return self._find_secret(namespace, name) if kind == "Secret" else self.store.find(kind, namespace, name)
+
+        return gather_contents(task["spec"]["template"], find)
 
     def restore(self) -> None:
         """Replaces the tasks in the store by those of the journal."""

@@ -8,10 +8,9 @@ import uuid
 from veil.base.types import Obj, Random, public_name, rfc3339
 from veil.errors import LimitExceeded
 from veil.model.manifest.kubernetes.task_pools import POOL
-from veil.model.manifest.references import Objects, gather_contents
+from veil.model.manifest.references import Objects
 from veil.model.rollout.instance import desired_of, new_instance
 from veil.model.rollout.pod_identity import is_of_once
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import BODY_MAX_BYTES, Body, Resources
 from veil.model.wire.peers.tasks import TaskOrder, TaskReport
@@ -86,14 +85,12 @@ def ticket_of(run: Obj) -> bytes:
     return bytes.fromhex(run["status"][POOL].get("ticket", ""))
 
 
-def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore, images: dict[str, str]) -> TaskOrder:
-    """Returns what the host needs, with the present contents of the objects that the template names. Raises LimitExceeded."""
+def order_of(slot: Holder, run: Obj, task: Obj, contents: Objects, images: dict[str, str]) -> TaskOrder:
+    """Returns what the host needs, with the ``contents`` of the objects that the template names. Raises LimitExceeded."""
     template, resources = without_figures(task["spec"]["template"])
     if "backoffLimit" in template:
         template["backoffLimit"] -= run["status"][POOL]["tries"]
-    body = encode(
-        Body(spec={"template": template, "objects": contents_for(task, store)} | ({"images": images} if images else {}))
-    )
+    body = encode(Body(spec={"template": template, "objects": contents} | ({"images": images} if images else {})))
     if len(body) > BODY_MAX_BYTES:
         raise LimitExceeded(f"with its ConfigMaps and Secrets it takes {len(body)} bytes, BODY_MAX_BYTES is {BODY_MAX_BYTES}")
     aliases = {f"Workload/{run['spec']['workload']}": public_name(run)} if "alias" in run["spec"] else {}
@@ -106,7 +103,3 @@ def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore, images: dict
         template=body,
         resources=encode(Resources(containers=resources.containers, written=resources.written, aliases=aliases)),
     )
-
-
-def contents_for(task: Obj, store: ObjectStore) -> Objects:
-    return gather_contents(task["spec"]["template"], lambda kind, name: store.find(kind, task["metadata"]["namespace"], name))

@@ -13,8 +13,10 @@ from veil.features.task_pools.records import TaskRecords, task_of
 from veil.model.manifest.kubernetes.task_pools import is_pool
 from veil.model.store.groups import Name
 from veil.model.store.journal.tasks import TaskObjects
-from veil.model.store.objects import ObjectStore, WatchEvent
+from veil.model.store.objects import WatchEvent
 from veil.node.instances.holders import Holders
+from veil.node.ports.granted import FindSecret
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.placement.settings import LAN
 
 
@@ -23,7 +25,8 @@ class TaskHome:
     """Holds the home node's parts and functions that the scheduler of tasks uses."""
 
     table: TaskObjects
-    store: ObjectStore
+    store: FeatureStore
+    find_secret: FindSecret
     holders: Holders
     clock: Clock
     random: Random
@@ -50,7 +53,7 @@ class TaskScheduler:
 
     def __init__(self, node: TaskHome) -> None:
         self.node = node
-        self.records = TaskRecords(node.table, node.store, node.namespace_uid)
+        self.records = TaskRecords(node.table, node.store, node.find_secret, node.namespace_uid)
         self.lifecycle = TaskLifecycle(self.records, node.clock, node.random)
         self.links = HostLinks(
             self.records,

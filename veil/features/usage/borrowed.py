@@ -18,7 +18,8 @@ from veil.model.store.journal.amounts import SECOND_MS, Amounts
 from veil.model.store.journal.usage import BORROWED, DISPUTED, UsageMeter, UsageSpan
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import UsageTables
 
 log = logging.getLogger(__name__)
 
@@ -36,30 +37,31 @@ ROUNDING = 1.001
 
 
 class BorrowedHours:
-    def __init__(self, node: CoreParts, orders: NamespaceOrders) -> None:
-        self._state = node.state
-        self._peer = node.local.identity.peer_id
-        self._clock = node.local.clock
-        self._record = node.local.journal.usage
-        self._peaks = node.local.journal.usage_peaks
+    def __init__(self, node: FeaturePorts, orders: NamespaceOrders) -> None:
+        self._node = node
+        self._peer = node.peer
+        self._clock = node.clock
+        tables = node.granted(UsageTables)
+        self._record = tables.meters
+        self._peaks = tables.peaks
         self._orders = orders
         self._asked_s: dict[PeerId, float] = {}
         self._owing: set[PeerId] = set()
         """The lenders that have held a replica since their last whole statement."""
         self._one_at_a_time: dict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
-        holders = node.state.reports.holders
-        holders.subscribe(lambda workload: self._note_holders(namespace_of(workload)))
+        self._holders = tables.holders
+        self._holders.subscribe(lambda workload: self._note_holders(namespace_of(workload)))
 
     def _note_holders(self, namespace: NamespaceId) -> None:
         if namespace in self._orders.active:
-            self._owing.update(self._state.reports.holders.runners_of(namespace))
+            self._owing.update(self._holders.runners_of(namespace))
 
     async def sync(self) -> None:
         """Asks the lenders whose turn it is."""
         for namespace in self._orders.active:
             self._note_holders(namespace)
         now_s = self._clock.monotonic_s()
-        alive = {member.peer for member in self._state.mesh.members() if member.state is PeerState.ALIVE}
+        alive = {member.peer for member in self._node.mesh.members() if member.state is PeerState.ALIVE}
         due = [lender for lender in self._lenders() if lender.peer in alive and self._due_s(lender) <= now_s]
         await self._fetch_from(sorted(due, key=self._due_s)[:ASKED_AT_ONCE])
 
@@ -76,7 +78,7 @@ class BorrowedHours:
 
     def _lenders(self) -> list[NodeRow]:
         """Returns the other organisations' nodes; none if no namespace here has asked for anything."""
-        members = self._state.projection.members()
+        members = self._node.projection.members()
         if self._peer not in members or not (self._orders.active or self._peaks.namespaces()):
             return []
         return [node for node in members.values() if node.organisation != members[self._peer].organisation]
@@ -95,7 +97,7 @@ class BorrowedHours:
         try:
             async with asyncio.timeout(FETCH_S), self._one_at_a_time[peer]:
                 while has_more and (since_ms := self._record.counted_ms(peer)) < until_ms:
-                    answer = await self._state.mesh.request(peer, STATEMENT, encode(StatementQuestion(since_ms, until_ms)))
+                    answer = await self._node.mesh.request(peer, STATEMENT, encode(StatementQuestion(since_ms, until_ms)))
                     statement = decode(answer, UsageStatement, max_bytes=STATEMENT_MAX_BYTES)
                     _check_order(statement, since_ms, until_ms)
                     self._record.add(peer, self._spans(lender, namespaces, statement), statement.until_ms)
@@ -108,7 +110,7 @@ class BorrowedHours:
     def _spans(self, lender: NodeRow, namespaces: set[NamespaceId], statement: UsageStatement) -> list[UsageSpan]:
         """Returns the statement's hours, without the namespaces whose record other nodes keep. Raises WireInvalid."""
         spans = []
-        name = self._state.guests.name_of(lender.organisation)
+        name = self._node.guests.name_of(lender.organisation)
         for line in statement.lines:
             if line.namespace not in namespaces:
                 continue

@@ -23,8 +23,9 @@ from veil.model.store.journal.amounts import DAY_MS, SECOND_MS
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import UsageTables
 
 log = logging.getLogger(__name__)
 
@@ -42,11 +43,11 @@ PEAKS_KEPT_MS = 400 * DAY_MS
 class UsageCapability(Capability):
     """Implements the API's UsageSource."""
 
-    def __init__(self, node: CoreParts) -> None:
-        self._state = node.state
-        self._peer = node.local.identity.peer_id
-        self._clock = node.local.clock
-        self._journal = node.local.journal
+    def __init__(self, node: FeaturePorts) -> None:
+        self._node = node
+        self._peer = node.peer
+        self._clock = node.clock
+        self._tables = node.granted(UsageTables)
         self._lent = LentHours(node)
         self._statements = LenderStatements(node, self._lent)
         self._orders = NamespaceOrders(node)
@@ -82,13 +83,13 @@ class UsageCapability(Capability):
 
     async def report(self, since: str, until: str) -> Obj:
         edges = edges_of(since, until, self._now_ms())
-        machines = [self._peer, *self._state.view.access.siblings(self._peer)]
+        machines = [self._peer, *self._node.view.access.siblings(self._peer)]
         answers = await asyncio.gather(*(self._record_of(machine, edges) for machine in machines))
         behind = self._former_machines(edges[0], edges[-1])
         for _, lacking in answers:
             for machine, counted_ms in lacking.items():
                 behind[machine] = min(counted_ms, behind.get(machine, counted_ms))
-        names: dict[str, str] = {row.id: row.display_name for row in self._state.projection.organisations()}
+        names: dict[str, str] = {row.id: row.display_name for row in self._node.projection.organisations()}
         times = [rfc3339(edge / SECOND_MS) for edge in edges]
         return {
             "since": times[0],
@@ -104,17 +105,17 @@ class UsageCapability(Capability):
             if machine == self._peer:
                 sums = await self._sums(edges)
             else:
-                answer = await self._state.mesh.request(machine, SUMS, encode(SumsQuestion(edges)), deadline_s=SUMS_DEADLINE_S)
+                answer = await self._node.mesh.request(machine, SUMS, encode(SumsQuestion(edges)), deadline_s=SUMS_DEADLINE_S)
                 sums = decode(answer, UsageSums)
             return read_record(sums), {PeerId(peer): counted_ms for peer, counted_ms in sums.behind}
         except VeilError as error:
             if machine == self._peer:
                 raise
-            log.info("%s does not report its hours: %s", self._state.viewpoint.name_of(machine), error.message)
+            log.info("%s does not report its hours: %s", self._node.viewpoint.name_of(machine), error.message)
             return {}, {machine: 0}
 
     async def _check_sums(self, sender: PeerId, payload: bytes) -> SumsQuestion:
-        if not self._state.view.access.are_siblings(self._peer, sender):
+        if not self._node.view.access.are_siblings(self._peer, sender):
             raise Forbidden("a node adds up its hours only for its own organisation")
         return decode(payload, SumsQuestion)
 
@@ -122,11 +123,11 @@ class UsageCapability(Capability):
         return encode(await self._sums(question.edges))
 
     async def _sums(self, edges: Sequence[int]) -> UsageSums:
-        if not self._state.follower.caught_up:
+        if not self._node.follower.caught_up:
             raise Unavailable("this node is still reading the chain", hint="try again in a moment")
         self._lent.count()
         counted = {self._peer: self._lent.counted_ms} | await self._borrowed.catch_up(edges[-1])
-        record = self._journal.usage
+        record = self._tables.meters
         meters = []
         for number, meter in record.meters(edges[0], edges[-1]).items():
             steps = tuple((step, hours.pack()) for step, hours in enumerate(record.hours(number, edges)) if any(hours))
@@ -137,10 +138,10 @@ class UsageCapability(Capability):
 
     def _former_machines(self, since_ms: int, until_ms: int) -> dict[PeerId, int]:
         """Returns the nodes that may have left with hours of the period, and up to when this node has their hours."""
-        own = self._state.projection.node(self._peer)
+        own = self._node.projection.node(self._peer)
         former = {}
         for node, left_ms in self._note_departures():
-            counted_ms = self._journal.usage.counted_ms(node.peer)
+            counted_ms = self._tables.meters.counted_ms(node.peer)
             is_sibling = own is not None and node.organisation == own.organisation
             if node.peer != self._peer and (is_sibling or counted_ms) and since_ms < left_ms and counted_ms < until_ms:
                 former[node.peer] = counted_ms
@@ -148,28 +149,27 @@ class UsageCapability(Capability):
 
     def _note_departures(self) -> list[tuple[NodeRow, int]]:
         """Returns each node that has left, with the time at which this node first saw that. It journals new departures."""
-        counters = self._journal.counters
         departures = []
-        for node in self._state.projection.nodes():
+        for node in self._node.projection.nodes():
             if node.proven and node.status in ("Leaving", "Gone"):
-                if not counters.value(name := f"usage-left-ms/{node.peer.hex()}/{node.registered_rv}"):
-                    counters.raise_to(name, self._now_ms())
-                departures.append((node, counters.value(name)))
+                if not self._tables.counter(name := f"left-ms/{node.peer.hex()}/{node.registered_rv}"):
+                    self._tables.raise_counter(name, self._now_ms())
+                departures.append((node, self._tables.counter(name)))
         return departures
 
     def _describe_gap(self, machine: PeerId, counted_ms: int) -> Obj:
-        if not self._state.view.access.is_member(machine):
+        if not self._node.view.access.is_member(machine):
             why = "it has left the cluster with its record"
         else:
             why = "it does not answer, or has just started; ask again when it is back"
         counted = rfc3339(counted_ms / SECOND_MS) if counted_ms else None
-        return {"node": self._state.viewpoint.name_of(machine), "countedUntil": counted, "message": why}
+        return {"node": self._node.viewpoint.name_of(machine), "countedUntil": counted, "message": why}
 
     async def _tidy(self) -> None:
         self._note_departures()
         now_ms = self._now_ms()
-        record = self._journal.usage
-        peaks = self._journal.usage_peaks
+        record = self._tables.meters
+        peaks = self._tables.peaks
         for number in record.meters(0, now_ms):
             record.thin(number, now_ms)
             await asyncio.sleep(0)
@@ -178,3 +178,6 @@ class UsageCapability(Capability):
 
     def _now_ms(self) -> int:
         return int(self._clock.now_s() * SECOND_MS)
+
+
+CAPABILITY = UsageCapability

@@ -16,7 +16,8 @@ from veil.model.store.envelopes import envelope_of
 from veil.model.store.journal.amounts import HOUR_MS, SECOND_MS, Amounts
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.objects import KINDS, Envelope
-from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import SealedResources, UsageTables
 
 log = logging.getLogger(__name__)
 
@@ -26,7 +27,7 @@ LINGER_S = 600.0
 CLOCK_SLACK_MS = 5 * SECOND_MS
 """By how much the clocks of two machines may differ."""
 
-SYNCED_COUNTER = "usage-looked-ms"
+SYNCED_COUNTER = "looked-ms"
 """The journal's counter that says in which hour the node has last noted its orders."""
 
 _Template = tuple[ObjectId, int, bytes]
@@ -41,23 +42,24 @@ class _Order:
 
 
 class NamespaceOrders:
-    def __init__(self, node: CoreParts) -> None:
-        self._state = node.state
-        self._peer = node.local.identity.peer_id
-        self._clock = node.local.clock
-        self._peaks = node.local.journal.usage_peaks
-        self._counters = node.local.journal.counters
-        self._synced_ms = self._counters.value(SYNCED_COUNTER)
+    def __init__(self, node: FeaturePorts) -> None:
+        self._node = node
+        self._peer = node.peer
+        self._clock = node.clock
+        self._tables = node.granted(UsageTables)
+        self._peaks = self._tables.peaks
+        self._open_resources = node.granted(SealedResources).open
+        self._synced_ms = self._tables.counter(SYNCED_COUNTER)
         self._orders: dict[_Template, _Order] = {}
         self.active = self._peaks.namespaces()
         """The namespaces whose present peak may be more than nothing."""
         self._totals: dict[NamespaceId, Amounts] = {}
         self._written: set[tuple[int, ObjectId]] = set()
-        self._state.projection.subscribe_objects(self._written.add)
+        self._node.projection.subscribe_objects(self._written.add)
 
     async def note_writes(self) -> None:
         """Adds what the last writes ask for, without a look at other workloads. Raises StorageUnavailable."""
-        rows = [self._state.projection.object(*key) for key in self._written if key[0] == KINDS["Workload"]]
+        rows = [self._node.projection.object(*key) for key in self._written if key[0] == KINDS["Workload"]]
         self._written.clear()
         wanted = self._wanted_templates(filter(None, rows))
         now_ms = int(self._clock.now_s() * SECOND_MS)
@@ -80,13 +82,13 @@ class NamespaceOrders:
 
     async def sync(self) -> None:
         """Counts all workloads again. Raises StorageUnavailable."""
-        wanted = self._wanted_templates(self._state.projection.objects(KINDS["Workload"]))
+        wanted = self._wanted_templates(self._node.projection.objects(KINDS["Workload"]))
         new = wanted.keys() - self._orders.keys()
         await asyncio.gather(*(self._fetch_size(template, wanted[template]) for template in new))
         learnt = {namespace_of(template[0]) for template in new if template in self._orders}
         now_s = self._clock.monotonic_s()
         now_ms = int(self._clock.now_s() * SECOND_MS)
-        holders = self._state.reports.holders
+        holders = self._tables.holders
         held = {key[:2] for workload, _, _ in self._orders for key in holders.places_of(workload)}
         asked = defaultdict(list)
         for template, order in list(self._orders.items()):
@@ -112,7 +114,7 @@ class NamespaceOrders:
             else:
                 self.active.discard(namespace)
         if self._synced_ms // HOUR_MS < now_ms // HOUR_MS:
-            self._counters.raise_to(SYNCED_COUNTER, now_ms)
+            self._tables.raise_counter(SYNCED_COUNTER, now_ms)
         self._synced_ms = now_ms
 
     def _wanted_templates(self, rows: Iterable[ObjectRow]) -> dict[_Template, Envelope]:
@@ -125,7 +127,7 @@ class NamespaceOrders:
 
     def _keeps_record_of(self, namespace: NamespaceId) -> bool:
         """True on the owner's home nodes, or on all of its nodes if none of them is a home."""
-        access = self._state.view.access
+        access = self._node.view.access
         if not access.is_own(self._peer, namespace):
             return False
         homes = [home for home in access.homes(namespace) if access.is_own(home, namespace)]
@@ -133,7 +135,7 @@ class NamespaceOrders:
 
     async def _fetch_size(self, template: _Template, envelope: Envelope) -> None:
         try:
-            if (resources := await self._state.contents.resources(envelope)) is not None:
+            if (resources := await self._open_resources(envelope)) is not None:
                 self._orders.setdefault(template, _Order(Amounts.of(resources.total())))
         except VeilError as error:
             log.debug("the resources of %s/%s are not here yet: %s", envelope.namespace, envelope.name, error.message)

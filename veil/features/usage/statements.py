@@ -13,7 +13,8 @@ from veil.features.usage.messages import StatementLine, StatementQuestion, Usage
 from veil.model.store.journal.usage import LENT, UsageMeter
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.node.parts.core_parts import CoreParts
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import UsageTables
 
 CHANGES_MAX = 512
 """A statement ends after so many changes of the borrower's load."""
@@ -22,10 +23,10 @@ _MeterFilter = Callable[[UsageMeter], bool]
 
 
 class LenderStatements:
-    def __init__(self, node: CoreParts, lent: LentHours) -> None:
-        self._projection = node.state.projection
-        self._access = node.state.view.access
-        self._record = node.local.journal.usage
+    def __init__(self, node: FeaturePorts, lent: LentHours) -> None:
+        self._projection = node.projection
+        self._access = node.view.access
+        self._record = node.granted(UsageTables).meters
         self._lent = lent
         self.serve = CheckedHandler(self._check, self._answer)
 

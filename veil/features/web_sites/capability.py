@@ -9,9 +9,9 @@ from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
 from veil.host.services.state import Site
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
-from veil.node.parts.core_parts import CoreParts
-from veil.node.parts.forward_references import Duty
 from veil.node.ports.capability import Capability
+from veil.node.ports.common import FeaturePorts
+from veil.node.ports.granted import SecretsByName, SecretWrites, SitePorts
 
 SITES_S = 5.0
 """How soon an Ingress shows what the proxy reports. The loop has to poll, because such a report wakes nothing."""
@@ -25,17 +25,17 @@ PLANNED_FROM = ("Ingress", "Service", "Secret")
 class SitesCapability(Capability):
     """Serves the Ingresses that lead to this node, and gets their certificates."""
 
-    def __init__(self, node: CoreParts) -> None:
-        state = node.state
-        settings = node.local.settings
-        peer = node.local.identity.peer_id
-        clock = node.local.clock
-        self._state = state
-        self._forward = node.forward
-        self._carrier = node.replicas.hosting.services
+    def __init__(self, node: FeaturePorts) -> None:
+        settings = node.settings
+        clock = node.clock
+        self._node = node
+        self._site_ports = node.granted(SitePorts)
+        self._carrier = self._site_ports.carrier
+        find_secret = node.granted(SecretsByName).find
         self._certificates = SiteCertificates(
-            store=state.store,
-            apply=node.writers.writer.apply,
+            store=node.store,
+            find_secret=find_secret,
+            write_secret=node.granted(SecretWrites).write,
             acts=self._certifies,
             sites=self._sites,
             clock=clock,
@@ -43,20 +43,21 @@ class SitesCapability(Capability):
             authorities=str(settings.acme_authorities or ""),
         )
         host = SiteHost(
-            peer=peer,
+            peer=node.peer,
             name=settings.name,
             ports=settings.site_ports,
-            addresses=partial(node.routing.reachability.published_hosts, peer),
+            addresses=self._site_ports.addresses,
             certificate=partial(pem_in, settings.site_certificate),
         )
         self._directory = SiteDirectory(
             host,
-            store=state.store,
+            store=node.store,
+            find_secret=find_secret,
             carrier=self._carrier,
-            entrances=state.viewpoint.entrances_of,
+            entrances=node.viewpoint.entrances_of,
             certificates=self._certificates,
             clock=clock,
-            note=state.reports.events.note,
+            note=node.events.note,
         )
 
     def loops(self) -> list[Periodic]:
@@ -75,18 +76,20 @@ class SitesCapability(Capability):
             await self._directory.sync()
         finally:
             if self._sites() != before:
-                self._forward.wake(Duty.SERVICES)
+                self._site_ports.on_change()
 
     def _sites(self) -> tuple[Site, ...]:
         return self._carrier.sites if self._carrier is not None else ()
 
     def _certifies(self, namespace: str) -> bool:
         """True if this node is the one that orders certificates, among those that serve the namespace's sites."""
-        viewpoint = self._state.viewpoint
-        return self._state.acting.among(viewpoint.entrances_of(namespace)) == viewpoint.peer
+        return self._node.acting.among(self._node.viewpoint.entrances_of(namespace)) == self._node.peer
 
     def _check_proxy(self) -> ConditionVerdict:
         if self._carrier is None or not self._carrier.sites:
             return ConditionVerdict(True, "NoSites", "this node serves no Ingress")
         status = self._carrier.proxy_status
         return ConditionVerdict(not status.reason, status.reason or "Listening", status.message)
+
+
+CAPABILITY = SitesCapability

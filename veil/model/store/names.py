@@ -6,7 +6,7 @@ from veil.base.bounded_dict import BoundedDict
 from veil.base.types import NamespaceId, Obj, ObjectId, namespace_object_id, public_name
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.name_reuse import NamespaceLife
-from veil.model.store.objects import ObjectStore
+from veil.model.store.readers import ObjectReader
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.aliases import NameKey, is_alias
 from veil.model.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, SealedName, namespace_id, object_id
@@ -75,13 +75,13 @@ def object_of(obj: Obj) -> ObjectId:
     return object_id(obj["metadata"].get("namespace", ""), public_name(obj))
 
 
-def find_public(store: ObjectStore, kind: str, namespace: str, name: str) -> Obj | None:
+def find_public(store: ObjectReader, kind: str, namespace: str, name: str) -> Obj | None:
     """Returns the stored object that the chain calls ``name``."""
     if kind == "Namespace" or not is_alias(name):
         return store.find(kind, namespace, name)
     return next(iter(store.grouped(kind, object_of).of(object_id(namespace, name))), None)
 
 
-def find_stored(store: ObjectStore, envelope: Envelope) -> Obj | None:
+def find_stored(store: ObjectReader, envelope: Envelope) -> Obj | None:
     """Returns the stored object of an envelope, whether this node knows its name or not."""
     return find_public(store, envelope.kind, envelope.namespace, envelope.name)

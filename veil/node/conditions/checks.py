@@ -3,17 +3,15 @@
 Each returns what is wrong in words (empty for nothing), or a verdict with a reason of its own.
 """
 
-from collections.abc import Container
+from collections.abc import Awaitable, Callable, Container
 
 from veil.base.identity import peer_id_text
 from veil.base.types import Address, PeerId
 from veil.cluster.mesh.ports import Mesh, PeerState
 from veil.errors import NotFound
-from veil.features.kubernetes_member.namespace import KubernetesNamespace
 from veil.host.agent.machine.gpus import Gpus
 from veil.host.agent.machine.pressure import Pressure, Pressures
 from veil.host.agent.warnings import InstanceWarnings
-from veil.host.runtime.ports import Runtime
 from veil.host.services.supervisor import CarrierSupervisor
 from veil.model.store.announced import announcements
 from veil.model.store.projection import Projection
@@ -82,9 +80,9 @@ def check_mesh(mesh: Mesh, peer: PeerId) -> str:
     return "" if alive or not others else f"none of {len(others)} other members answers"
 
 
-async def check_runtime(runtime: Runtime | KubernetesNamespace) -> str:
-    """Checks that the runtime answers. Raises what the runtime raises if it does not."""
-    await runtime.version()
+async def check_runtime(version: Callable[[], Awaitable[object]]) -> str:
+    """Checks that the runtime answers with its version. Raises what the runtime raises if it does not."""
+    await version()
     return ""
 
 

@@ -8,7 +8,7 @@ from veil.cluster.chain.organisations.council import Invitation
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.programs.user import ROOT_WARNING, runs_as_root
 from veil.cluster.members_chain.status import advice_on, chain_status
-from veil.model.store.projection import Projection
+from veil.model.store.readers import ProjectionReader
 from veil.model.wire.policy import names_channel
 from veil.node.founding.survival import spare_machines, survival, witness_advice
 
@@ -41,7 +41,7 @@ async def add_chain(directory: Path, report: Obj) -> None:
         report["next"].append(f"you: {ROOT_WARNING}")
 
 
-def add_members(report: Obj, projection: Projection) -> None:
+def add_members(report: Obj, projection: ProjectionReader) -> None:
     nodes = projection.members().values()
     report["channel"] = names_channel(projection.policy())
     report["witnesses"] = [row.display_name for row in projection.organisations() if row.witness]
@@ -68,7 +68,7 @@ def invitation_step(report: Obj, one: Invitation) -> str:
     return f"{', '.join(awaited(report, one))}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)"
 
 
-def add_invitations(report: Obj, projection: Projection, invitations: Sequence[Invitation]) -> None:
+def add_invitations(report: Obj, projection: ProjectionReader, invitations: Sequence[Invitation]) -> None:
     """Adds the next steps for open invitations and missing founders. Call :func:`add_members` first."""
     report["next"] += [invitation_step(report, invitation) for invitation in invitations]
     missing = (

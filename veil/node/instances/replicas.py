@@ -23,6 +23,7 @@ from veil.model.store.journal import Binding
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore
 from veil.model.store.projection import Projection
+from veil.model.store.readers import ObjectReader
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources
 from veil.model.wire.steering import Steering
@@ -37,7 +38,7 @@ Coordinates = Callable[[ObjectId], bool]
 """True if this node coordinates an object's shard right now."""
 
 
-def instances_of(store: ObjectStore, workload: ObjectId) -> list[Obj]:
+def instances_of(store: ObjectReader, workload: ObjectId) -> list[Obj]:
     """Returns a Workload's Instances, by name."""
     return store.grouped("Instance", object_of).of(workload)
 

@@ -4,15 +4,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from veil.base.types import Obj
-from veil.features.autoscaling.capability import AutoscalingCapability
-from veil.features.backups.capability import BackupCapability
-from veil.features.gitops.capability import GitOpsCapability
-from veil.features.guest_list.capability import GuestListCapability
-from veil.features.overview.capability import OverviewCapability
-from veil.features.place_pools.capability import PlacePoolsCapability
-from veil.features.task_pools.capability import TasksCapability
-from veil.features.usage.capability import UsageCapability
-from veil.features.web_sites.capability import SitesCapability
 from veil.node.homes.capability import HomesCapability
 from veil.node.images.capability import ImagesCapability
 from veil.node.invitations.capability import InvitationsCapability
@@ -24,6 +15,7 @@ from veil.node.parts.chain_writers import make_chain_writers
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.core_parts import CoreParts
+from veil.node.parts.feature_ports import ports_for
 from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.key_epochs import make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
@@ -32,6 +24,7 @@ from veil.node.parts.placement_and_hosting import make_placement_and_hosting
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.service_routing import make_service_routing
 from veil.node.ports.capability import Capability, refuse_repeats
+from veil.node.ports.common import Features
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.signin.capability import SignInCapability
@@ -39,26 +32,18 @@ from veil.node.updates.capability import UpdatesCapability
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     RolesCapability,
-    GuestListCapability,
-    UsageCapability,
-    GitOpsCapability,
-    BackupCapability,
-    AutoscalingCapability,
-    SitesCapability,
     OwnersCapability,
     HomesCapability,
     UpdatesCapability,
     ImagesCapability,
     SignInCapability,
-    PlacePoolsCapability,
-    TasksCapability,
     LendingCapability,
     MovesCapability,
     RenewalCapability,
     InvitationsCapability,
     LightClientsCapability,
-    OverviewCapability,
 )
+"""These capabilities belong to the core, and so get all of its parts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +55,7 @@ class NodeParts(CoreParts):
     listeners: Listeners
 
 
-def make_parts(local: LocalResources, words: Callable[[], Obj] = dict) -> NodeParts:
+def make_parts(local: LocalResources, features: Features, words: Callable[[], Obj] = dict) -> NodeParts:
     """Makes the parts and starts none. The chain's client must have been started. Raises ConfigInvalid."""
     forward = ForwardReferences()
     state = make_cluster_state(local, forward)
@@ -83,7 +68,7 @@ def make_parts(local: LocalResources, words: Callable[[], Obj] = dict) -> NodePa
     writers = make_chain_writers(local, state, keys, replicas, forward)
     routing = make_service_routing(local, state, replicas)
     core = CoreParts(forward, local, state, keys, replicas, protocols, writers, routing)
-    capabilities = _make_capabilities(core)
+    capabilities = _make_capabilities(core, features)
     health = make_health(local, state, keys, replicas, writers, routing, capabilities)
     forward.absence = health.absence
     listeners = make_listeners(core, capabilities, health, words)
@@ -92,9 +77,10 @@ def make_parts(local: LocalResources, words: Callable[[], Obj] = dict) -> NodePa
     return NodeParts(forward, local, state, keys, replicas, protocols, writers, routing, capabilities, health, listeners)
 
 
-def _make_capabilities(core: CoreParts) -> list[Capability]:
+def _make_capabilities(core: CoreParts, features: Features) -> list[Capability]:
     """Makes the capabilities, and registers their protocols with the mesh. Raises ValueError if two claim one protocol."""
-    capabilities = [make(core) for make in CAPABILITIES]
+    capabilities = [make(ports_for(name, core)) for name, make in features.capabilities.items()]
+    capabilities += [make(core) for make in CAPABILITIES]
     served = [entry for capability in capabilities for entry in capability.protocols().items()]
     refuse_repeats("protocol", (protocol for protocol, _ in served))
     for protocol, handler in served:

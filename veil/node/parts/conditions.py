@@ -87,7 +87,7 @@ def make_health(
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
         Condition("ViewComplete", "NoLongWait", "RemovalsWait", lambda: writers.channel.removals_problem),
-        Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(local.runtime)),
+        Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(local.runtime.version)),
         *hosting.conditions(),
         Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: replicas.allowed_images.signed.problem),
         Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.check_hours(off_duty=hosting.capacity.off_duty)),

@@ -1,6 +1,6 @@
 """The local resources are what a node makes from its settings and its directory alone, before it has reached the chain."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from veil.base.identity import Identity
@@ -13,7 +13,6 @@ from veil.cluster.chain.transactions.signer import Signer
 from veil.cluster.light_client.sources import read_sources
 from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.errors import ConfigInvalid
-from veil.features.kubernetes_member.namespace import KubernetesNamespace, account_config
 from veil.host.agent.plan.runtime_classes import RuntimeClasses
 from veil.host.lending.stored import FILE as TERMS_FILE
 from veil.host.lending.stored import Lending
@@ -22,6 +21,7 @@ from veil.model.store.journal import Journal
 from veil.model.wire.peers.light_client import ChainSources
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
+from veil.node.ports.hosting import ForeignRuntime
 from veil.node.runtimes import make_classes, make_runtime
 
 
@@ -40,7 +40,7 @@ class LocalResources:
     journal: Journal
     lending: Lending
     classes: RuntimeClasses
-    runtime: Runtime | KubernetesNamespace
+    runtime: Runtime | ForeignRuntime
     chain: RegistryChain
     endpoint: Endpoint
     faults: Faults
@@ -48,7 +48,7 @@ class LocalResources:
     """Only a small member has this. It names the seats through which that member reads the members' chain."""
 
 
-def make_local_resources(settings: NodeSettings) -> LocalResources:
+def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], ForeignRuntime] | None = None) -> LocalResources:
     """Checks keys and addresses before it writes anything into the node's directory. Raises ConfigInvalid."""
     directory = settings.directory
     identity = Identity.load(directory / "peer.key")
@@ -57,9 +57,9 @@ def make_local_resources(settings: NodeSettings) -> LocalResources:
     announce = parse_announce(settings.announce, identity.peer_id)
     bootstrap = parse_bootstrap(settings.bootstrap)
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
-    account = account_config() if settings.runtime == "kubernetes" else None
+    foreign = open_runtime() if open_runtime is not None else None
     lending = Lending(directory)
-    if account is not None and lending.share is not None:
+    if foreign is not None and lending.share is not None:
         raise ConfigInvalid("a Kubernetes cluster cannot lend a fixed share", hint=f"delete {directory / TERMS_FILE}")
     journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
@@ -84,7 +84,7 @@ def make_local_resources(settings: NodeSettings) -> LocalResources:
         journal=journal,
         lending=lending,
         classes=classes,
-        runtime=make_runtime(settings, classes, key=identity.disk_key) if account is None else KubernetesNamespace(account),
+        runtime=foreign or make_runtime(settings, classes, key=identity.disk_key),
         chain=chain,
         endpoint=Endpoint(settings),
         faults=Faults(),

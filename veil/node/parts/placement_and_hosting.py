@@ -7,7 +7,7 @@ from eth_utils.address import to_checksum_address
 
 from veil.base.types import Figures, ObjectId, namespace_of
 from veil.cluster.members_chain.drain import ask_to_withdraw, may_validate
-from veil.features.kubernetes_member.namespace import KubernetesNamespace
+from veil.host.agent.machine.image_pulls import ImagePolicy
 from veil.host.signatures.signers import read_signer
 from veil.host.signatures.verifier import SignatureVerifier
 from veil.model.store.pads import PadFiles
@@ -22,7 +22,8 @@ from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.local_resources import LocalResources
 from veil.node.parts.machine_hosting import MachineHosting
-from veil.node.ports.hosting import Hosting
+from veil.node.ports.hosting import ForeignRuntime, Hosting, HostingPorts
+from veil.node.ports.narrowing import narrowed
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
 from veil.secrecy.placement.rules.policies import OWNER, Traits
@@ -90,11 +91,21 @@ def _signed_images(local: LocalResources, state: ClusterState) -> SignedImages:
 
 
 def _hosting(local: LocalResources, state: ClusterState, images: AllowedImages, forward: ForwardReferences) -> Hosting:
-    if isinstance(local.runtime, KubernetesNamespace):
-        from veil.features.kubernetes_member.hosting import PodHosting  # its 50 modules would weigh on every machine's node
-
-        return PodHosting(local, local.runtime, state, images, forward)
-    return MachineHosting(local, local.runtime, state, images, forward)
+    if not isinstance(local.runtime, ForeignRuntime):
+        return MachineHosting(local, local.runtime, state, images, forward)
+    ports = HostingPorts(
+        settings=local.settings,
+        clock=local.clock,
+        random=local.random,
+        classes=local.classes,
+        images=narrowed(images, ImagePolicy),
+        owns=state.viewpoint.owns,
+        has_read_chain=lambda: state.follower.caught_up,
+        on_status=forward.status_changed,
+        on_gone=forward.instance_gone,
+        on_served=forward.services_waker(),
+    )
+    return local.runtime.hosting(ports)
 
 
 def _placement(

@@ -1,14 +1,8 @@
 """A capability is work that a node does beside placing and running replicas, such as backups or GitOps.
 
-It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It
-only describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a
-capability: name its package beside ``sites`` in the import contracts of pyproject.toml.
-:mod:`veil.features.autoscaling.capability` is an example.
-
-A protocol also needs its messages in :mod:`veil.model.wire.peers` and its readers in :mod:`veil.secrecy.access.table`, a
-condition its line in docs/reference/conditions.md, and a source for the API its routes in :mod:`veil.api.routes`. The node
-refuses to start if two loops or two conditions have one name, or if two capabilities claim one protocol. It calls ``close`` after
-the API has closed.
+It only describes what it has: the node runs its loops, serves its protocols and reports its conditions. The node refuses to
+start if two loops or two conditions have one name, or if two capabilities claim one protocol. It calls ``close`` after the API
+has closed. :mod:`veil.features` says how a feature adds one, and :mod:`veil.node.parts.assembly` lists those of the core.
 """
 
 from collections import Counter

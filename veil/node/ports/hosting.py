@@ -1,15 +1,22 @@
 """A node hosts Instances as containers on its own machine, or as pods in a Kubernetes cluster."""
 
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Protocol
 
-from veil.base.types import ObjectId, ReplicaKey
+from veil.base.settings.node import NodeSettings
+from veil.base.types import Clock, ObjectId, Random, ReplicaKey
+from veil.host.agent.machine.image_pulls import ImagePolicy
 from veil.host.agent.plan.builds import Builds
+from veil.host.agent.plan.runtime_classes import RuntimeClasses
 from veil.host.agent.ports import InstanceRunner, UseMeter
 from veil.host.agent.volumes.data_directories import KeptData
 from veil.host.services.supervisor import CarrierSupervisor
 from veil.model.wire.needs import MachineNeeds
 from veil.model.wire.objects import Resources
 from veil.model.wire.offers import NodeOffers
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.site_rules import SiteRefusal
 from veil.node.conditions.health import Condition
 from veil.node.instances.slots import Slots
@@ -91,3 +98,38 @@ class Hosting(Protocol):
     async def close(self) -> None:
         """Stops the parts, started or not. Instances go on."""
         ...
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HostingPorts:
+    """Holds all that a feature's hosting gets of the node. Secrets reach it only in the Instances that it is to run."""
+
+    settings: NodeSettings
+    clock: Clock
+    random: Random
+    classes: RuntimeClasses
+    images: ImagePolicy
+    owns: Callable[[ObjectId], bool]
+    """True if the workload's namespace belongs to this node's operator."""
+    has_read_chain: Callable[[], bool]
+    on_status: Callable[[ReplicaKey, InstanceStatus], None]
+    on_gone: Callable[[ReplicaKey], None]
+    on_served: Callable[[], object]
+    """Wakes the services' loop, from any thread."""
+
+
+class ForeignRuntime(ABC):
+    """Runs Instances elsewhere than on the node's machine. The node starts it before it makes its parts, and closes it last."""
+
+    @abstractmethod
+    async def start_driver(self) -> None:
+        """Raises RuntimeUnavailable until it can be used."""
+
+    @abstractmethod
+    async def version(self) -> str: ...
+
+    @abstractmethod
+    async def close(self) -> None: ...
+
+    @abstractmethod
+    def hosting(self, node: HostingPorts) -> Hosting: ...

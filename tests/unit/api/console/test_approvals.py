@@ -55,11 +55,15 @@ async def test_a_silent_chain_is_reported_and_asked_once_for_all(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hangs: bool
 ) -> None:
     asked = AsyncMock(side_effect=asyncio.Event().wait if hangs else ChainUnavailable("https://rpc.example/a-key"))
-    monkeypatch.setattr(cluster, "Council", lambda *_: Mock(invitations=asked))
     monkeypatch.setattr(cluster, "CHAIN_WAIT_S", 0)
     settings, clock = Mock(directory=tmp_path, api_approvals=()), Mock()
     overview = cluster.ClusterOverview(
-        settings, Mock(), Mock(organisations=tuple, members=dict, policy=bytes), Mock(list=lambda _: []), lambda: None, clock
+        settings,
+        Mock(invitations=lambda council: asked()),
+        Mock(organisations=tuple, members=dict, policy=bytes),
+        Mock(list=lambda _: []),
+        lambda: None,
+        clock,
     )
     for now_s, calls in ((0, 1), (cluster.KEPT_S - 1, 1), (cluster.KEPT_S, 2)):
         clock.now_s.return_value = now_s

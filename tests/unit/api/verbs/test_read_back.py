@@ -18,10 +18,10 @@ from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.api.server import ApiServer
 from veil.api.validation import as_stored
 from veil.api.verbs.patching import STRATEGIC
-from veil.base.types import Digest, Obj
+from veil.base.types import LABEL_GITSOURCE, Digest, Obj
 from veil.client.api import ApiClient
 from veil.client.kinds import DEPLOYMENTS, Resource
-from veil.features.gitops.owner import OWNER, mark
+from veil.features.gitops.owner import mark
 from veil.features.gitops.sync.cluster import Cluster
 from veil.features.gitops.sync.plan import DescribedObject, Facts, plan
 from veil.features.gitops.sync.trials import Trials
@@ -108,7 +108,7 @@ def a_deployment(resources: Obj, image: str = "busybox:1", *, first: Obj | None 
     metadata = {
         "name": "hello",
         "namespace": "default",
-        "labels": {OWNER: mark("me", HELLO)},
+        "labels": {LABEL_GITSOURCE: mark("me", HELLO)},
         "annotations": {f"veil.dev/{name}": note for name, note in notes.items()},
     }
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}}

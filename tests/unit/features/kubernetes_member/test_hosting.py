@@ -14,6 +14,8 @@ from veil.features.kubernetes_member.hosting import PodHosting
 from veil.features.kubernetes_member.network import trial
 from veil.host.agent.machine.image_pulls import EveryImage
 from veil.model.wire.needs import MachineNeeds
+from veil.node.parts.placement_and_hosting import _hosting
+from veil.node.ports.hosting import ForeignRuntime
 from veil.node.runtimes import make_classes, make_image_store
 
 OWN, STRANGERS = ObjectId(b"o" * 32), ObjectId(b"s" * 32)
@@ -45,8 +47,9 @@ def namespace() -> AsyncMock:
 @pytest.fixture
 def hosting(tmp_path: Path, namespace: AsyncMock, state: Mock) -> PodHosting:
     settings = settings_in(tmp_path)
-    base = MagicMock(settings=settings, clock=HandClock(), classes=make_classes(settings))
-    return PodHosting(base, namespace, state, EveryImage(), Mock())
+    runtime = Mock(ForeignRuntime, hosting=lambda ports: PodHosting(ports, namespace))
+    local = MagicMock(settings=settings, clock=HandClock(), classes=make_classes(settings), runtime=runtime)
+    return _hosting(local, state, EveryImage(), Mock())
 
 
 @pytest.mark.parametrize(

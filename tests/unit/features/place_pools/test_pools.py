@@ -16,6 +16,7 @@ from veil.model.wire.objects import Envelope, Resources, encode_envelope
 from veil.model.wire.placement.rounds import Bound, Leaf
 from veil.model.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.model.wire.steering import Steering
+from veil.node.parts.feature_ports import ports_for
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.log.takeovers import POOL_MAX_S, constraints_of
 from veil.secrecy.placement.settings import LAN
@@ -152,12 +153,12 @@ async def test_workloads_stop_waiting_for_a_pool_that_cannot_be_anchored():
 @pytest.mark.parametrize(("stays_queued", "pools"), [(True, 1), (False, 0)])
 async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_get_a_pool(monkeypatch, stays_queued, pools):
     read, node = {}, Mock(**{"writers.writer": AsyncMock(), "replicas.placement.local.settings": LAN})
-    node.replicas.placement.local.random.bytes = bytes
+    node.local.random.bytes = bytes
     node.state.follower.standstill = None
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
     monkeypatch.setattr(capability, "find_workload", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
-    home = capability.PlacePoolsCapability(node)
+    home = capability.PlacePoolsCapability(ports_for("place_pools", node))
     (report,) = node.replicas.placement.follow_queue.call_args.args
     for is_queued in (True, stays_queued):
         for one in ALIKE:

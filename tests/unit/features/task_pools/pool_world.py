@@ -38,6 +38,7 @@ from veil.model.wire.objects import object_id
 from veil.node.instances.location import locate_instance
 from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import LevelLoop
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.split import without_figures
 from veil.secrecy.placement.log.leaves import hash_of
@@ -133,7 +134,8 @@ class PoolWorld:
         loop = LevelLoop("tasks", lambda: self.tasks.sync(), period_s=2)
         home = TaskHome(
             table=self.journal.task_objects,
-            store=self.store,
+            store=FeatureStore(self.store),
+            find_secret=partial(self.store.find, "Secret"),
             holders=self.holders,
             clock=LoopClock(),
             random=self.random,

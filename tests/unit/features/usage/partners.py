@@ -16,6 +16,7 @@ from tests.unit.secrecy.placement.simulator.doubles import identity_of
 from veil.api.ports import Caller
 from veil.base.identity import Identity
 from veil.base.settings.node import NodeSettings
+from veil.cli.nodes.features import features_for
 from veil.features.usage.capability import UsageCapability
 from veil.model.store.journal import Binding
 from veil.model.store.rows import NodeRow, OrganisationRow
@@ -63,7 +64,7 @@ class PartnerNode:
         local = dataclasses.replace(local, clock=LoopClock(), runtime=FakeRuntime(self.machine))
         local.chain.cluster = self.world.chain.cluster
         with patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: self.mesh):
-            parts = self.parts = make_parts(local)
+            parts = self.parts = make_parts(local, features_for(local.settings))
         self.reader.projection, parts.state.follower.caught_up = parts.state.projection, True
         self.read_chain()
         self.world.network.revive(self.peer)

@@ -6,8 +6,9 @@ from typing import Any
 from unittest.mock import MagicMock
 
 from veil.base.settings.node import NodeSettings
+from veil.cli.nodes.features import features_for
 from veil.node.conditions.health import ConditionVerdict
-from veil.node.parts.assembly import CAPABILITIES
+from veil.node.parts.assembly import _make_capabilities
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.machine_hosting import MachineHosting
 
@@ -18,7 +19,8 @@ def health_of(**parts: Any) -> Health:
     core = MagicMock()
     core.local.identity.peer_id = bytes(32)
     core.local.settings = NodeSettings(directory=Path("/node"), name="here", rpc_urls=("http://chain.invalid",), contract="")
-    parts = {"replicas": replicas, "capabilities": [make(core) for make in CAPABILITIES]} | parts
+    capabilities = _make_capabilities(core, features_for(core.local.settings))
+    parts = {"replicas": replicas, "capabilities": capabilities} | parts
     return make_health(**{name: MagicMock() for name in inspect.signature(make_health).parameters} | parts)
 
 

@@ -24,6 +24,7 @@ from tests.unit.node.world import HELLO, World
 from veil.base.identity import Identity, peer_id_text
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Address, Epoch, Generation, LogOptions, ObjectId, PeerId, ReplicaKey, RoundId
+from veil.cli.nodes.features import features_for
 from veil.cluster.chain.records import Right
 from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable
@@ -294,7 +295,7 @@ async def whole_node(
         patch.object(listeners, "_pids", lambda *_: {}),
         patch.object(PlacementService, "_run_ticks", AsyncMock()),
     ):
-        node = make_parts(local)
+        node = make_parts(local, features_for(local.settings))
         sessions = _Sessions()
         for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]

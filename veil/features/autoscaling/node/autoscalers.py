@@ -23,8 +23,8 @@ from veil.features.autoscaling.rules.status import not_rescaled, rescaled, statu
 from veil.features.autoscaling.rules.targets import ScaleTarget, target_of
 from veil.model.manifest.autoscalers import KIND, target_name
 from veil.model.store.names import object_of
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.peers.use import InstanceUse
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.placement.ports import ClusterView
 from veil.secrecy.placement.reasons import HOURLY_LIMIT
@@ -67,7 +67,7 @@ class Autoscalers:
 
     def __init__(
         self,
-        store: ObjectStore,
+        store: FeatureStore,
         view: ClusterView,
         clock: Clock,
         *,

@@ -11,7 +11,7 @@ import msgspec
 
 from veil.base.identity import peer_id_text
 from veil.base.types import Clock, NamespaceId, Obj, PeerId, metadata_of, namespace_of
-from veil.cluster.mesh.ports import Mesh, PeerState
+from veil.cluster.mesh.ports import MeshPeers, PeerState
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.autoscaling.messages import (
@@ -25,10 +25,10 @@ from veil.features.autoscaling.rules.decision import ABLE, ScalingVerdict
 from veil.features.autoscaling.rules.status import news, status_of
 from veil.model.manifest.autoscalers import KIND
 from veil.model.store.names import object_of
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
 from veil.node.instances.events import InstanceEvents
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
 
@@ -47,7 +47,7 @@ class AutoscalerStatuses:
     """Keeps the statuses in the store, and serves them. :meth:`sync` is level-triggered."""
 
     def __init__(
-        self, *, mesh: Mesh, access: Access, store: ObjectStore, events: InstanceEvents, acting: ActingHome, clock: Clock
+        self, *, mesh: MeshPeers, access: Access, store: FeatureStore, events: InstanceEvents, acting: ActingHome, clock: Clock
     ) -> None:
         self._mesh = mesh
         self._access = access

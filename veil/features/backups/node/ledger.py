@@ -9,7 +9,7 @@ from veil.model.manifest.claims import address_of, place_of_claim
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.steering import PLACES, RESTORING, restoring_of
 from veil.model.store.backups.records import RECORD, BackedClaim, BackupState, RestoreOrder, as_record, state_name, state_of
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 
 TRIES_MAX = 8
@@ -29,7 +29,7 @@ class BackupLedger:
     """
 
     def __init__(
-        self, store: ObjectStore, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]], *, is_newest: Callable[[Obj], bool]
+        self, store: FeatureStore, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]], *, is_newest: Callable[[Obj], bool]
     ) -> None:
         self._store = store
         self._apply = apply

@@ -8,9 +8,9 @@ from veil.model.manifest.claims import address_of
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.steering import RESTORING, restoring_of
 from veil.model.store.backups.records import RECORD, backed_claims, is_record, rules_in, state_in, state_of, template_records
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.aliases import is_alias
 from veil.model.wire.claims import ClaimAddress
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 
 LEFTOVERS_S = 240.0
@@ -31,7 +31,7 @@ class BackupLeftovers:
 
     def __init__(
         self,
-        store: ObjectStore,
+        store: FeatureStore,
         clock: Clock,
         *,
         acts: Callable[[str], bool],

@@ -26,7 +26,7 @@ from veil.host.agent.volumes.made_claims import HINT, NO_DISK, MadeClaims
 from veil.host.runtime.ports import ExecSession
 from veil.model.manifest.sidecars import lasting
 from veil.model.store.envelopes import envelope_of
-from veil.model.store.projection import Projection
+from veil.model.store.readers import ProjectionReader
 from veil.model.wire.aliases import public_name_in
 from veil.model.wire.claims import ClaimAddress, address_in, claim_name
 from veil.model.wire.objects import KINDS, Envelope, object_id
@@ -55,7 +55,7 @@ class LocalClaims:
     def __init__(
         self,
         root: Path,
-        projection: Projection,
+        projection: ProjectionReader,
         sessions: SessionSource,
         *,
         here: str,

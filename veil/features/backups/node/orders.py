@@ -9,16 +9,17 @@ from typing import Literal
 
 from veil.base.types import Obj, PeerId, Random, public_name
 from veil.cluster.mesh.places import member_at, node_at
-from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.ports import MeshPeers
 from veil.errors import Forbidden, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
 from veil.features.backups.messages import BACKUP, BackupAnswer, BackupOrder, BackupStop
 from veil.model.kube_rules.quantity import parse_bytes
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.kubernetes.volume_claims import size_of
 from veil.model.store.backups.records import BackedClaim
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.claims import address_at
 from veil.model.wire.codec import decode, encode
+from veil.node.ports.granted import FindSecret
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.placement.holder import DataHolder
 
 POLL_S = 0.5
@@ -44,10 +45,11 @@ class BackupOrders:
 
     def __init__(
         self,
-        store: ObjectStore,
-        mesh: Mesh,
+        store: FeatureStore,
+        mesh: MeshPeers,
         random: Random,
         *,
+        find_secret: FindSecret,
         access_of: AccessOf,
         holder_at: HolderAt,
         here: Callable[[PeerId, bytes], Awaitable[bytes]],
@@ -56,6 +58,7 @@ class BackupOrders:
         self._store = store
         self._mesh = mesh
         self._random = random
+        self._find_secret = find_secret
         self._access_of = access_of
         self._holder_at = holder_at
         self._serve_locally = here
@@ -78,7 +81,7 @@ class BackupOrders:
     def order(self, claim: BackedClaim, action: Action, *, copy: str = "", id: bytes = b"") -> BackupOrder:
         """Returns an order for the claim as it is now. Raises NotFound, InvalidInput."""
         rule = claim.rule
-        secret = self._store.find("Secret", claim.namespace, claim.rule.secret)
+        secret = self._find_secret(claim.namespace, claim.rule.secret)
         if rule.problem and action == "copy":
             raise InvalidInput(rule.problem)
         if secret is None or not secret.get("spec"):

@@ -7,14 +7,14 @@ from veil.model.manifest.backups import backup_rules
 from veil.model.manifest.claims import is_terminating
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.store.backups.records import as_record, rules_name, rules_to_renew
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 from veil.node.records.batch import reconcile_each
 from veil.secrecy.objects.canonical import Admitted
 
 RENEWAL_S = 15.0
 
 
-async def renew_rules(store: ObjectStore, clock: Clock, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]) -> None:
+async def renew_rules(store: FeatureStore, clock: Clock, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]) -> None:
     """Writes the missing records. ``apply`` writes to the chain, and refuses a record that is there already."""
 
     async def renew(owner: Obj) -> None:

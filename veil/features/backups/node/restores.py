@@ -25,9 +25,9 @@ from veil.model.manifest.claims import as_own, claims_of, is_terminating, place_
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.steering import goes_by_claims
 from veil.model.store.backups.records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import sha256
 from veil.model.wire.steering import same_place
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.claims.of_replicas import lacking_claims
 from veil.secrecy.objects.claims.uses import instances_using, running_place
 
@@ -42,7 +42,7 @@ POLL_S = 0.5
 class Restores:
     """Orders restores, and carries them out."""
 
-    def __init__(self, store: ObjectStore, orders: BackupOrders, ledger: BackupLedger, clock: Clock, random: Random) -> None:
+    def __init__(self, store: FeatureStore, orders: BackupOrders, ledger: BackupLedger, clock: Clock, random: Random) -> None:
         self._store = store
         self._orders = orders
         self._ledger = ledger

@@ -19,9 +19,9 @@ from veil.features.backups.node.restores import Restores
 from veil.model.manifest.backups import EVERY
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.store.backups.records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
-from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.compatibility import Release
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.claims.views import held_condition
 
 log = logging.getLogger(__name__)
@@ -66,7 +66,7 @@ class BackupSupervision:
 
     def __init__(
         self,
-        store: ObjectStore,
+        store: FeatureStore,
         clock: Clock,
         context: BackupContext,
         orders: BackupOrders,

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base.types import LABEL_GITSOURCE
 from veil.client.command_line.comparing import DIFFERENT, Comparing, show
 from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
 from veil.client.command_line.groups import CommandGroup
@@ -161,9 +162,9 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
 def _applying_source(client: "BlockingClient", source: dict[str, Any], namespace: str) -> str:
     """Returns the name of the GitSource that applies this one; empty when it was applied by hand."""
     from veil.client.kinds import GITSOURCES
-    from veil.features.gitops.owner import OWNER, owner_of
+    from veil.features.gitops.owner import owner_of
 
-    if OWNER not in (source["metadata"].get("labels") or {}):
+    if LABEL_GITSOURCE not in (source["metadata"].get("labels") or {}):
         return ""
     names = {other["metadata"]["uid"]: other["metadata"]["name"] for other in client.list(GITSOURCES, namespace)["items"]}
     return str(names.get(owner_of(source, names, (GITSOURCES.kind, namespace, source["metadata"]["name"])), ""))

@@ -9,13 +9,13 @@ import msgspec
 
 from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, PeerId
-from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.ports import MeshPeers
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.gitops.messages import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.access.access import Access
 
 log = logging.getLogger(__name__)
@@ -54,7 +54,7 @@ class _Event(msgspec.Struct, kw_only=True):
 class EventsOfSources:
     """Serves and fetches the GitSources' events of the namespaces of which this node is a home."""
 
-    def __init__(self, *, mesh: Mesh, access: Access, store: ObjectStore) -> None:
+    def __init__(self, *, mesh: MeshPeers, access: Access, store: FeatureStore) -> None:
         self._mesh = mesh
         self._access = access
         self._store = store

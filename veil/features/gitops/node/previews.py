@@ -14,7 +14,7 @@ from veil.client.kubeconfig import KubeConfig
 from veil.errors import FetchTimeout, Forbidden
 from veil.model.manifest.validation.credentials import masked_beside
 from veil.model.manifest.withheld import withheld_from
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.assemble import API_VERSION
 
 AT_ONCE = 2
@@ -32,7 +32,7 @@ class Previews:
 
     def __init__(
         self,
-        store: ObjectStore,
+        store: FeatureStore,
         socket: Path,
         folder: Path,
         *,
@@ -93,7 +93,7 @@ class Previews:
 class _Sources(ApiClient):
     """Lists sources with their credentials, which the API shows to controllers alone."""
 
-    def __init__(self, config: KubeConfig, store: ObjectStore) -> None:
+    def __init__(self, config: KubeConfig, store: FeatureStore) -> None:
         super().__init__(config)
         self._store = store
 

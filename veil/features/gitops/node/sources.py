@@ -11,16 +11,16 @@ import msgspec
 
 from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, Obj, PeerId, namespace_of
-from veil.cluster.mesh.ports import Mesh
+from veil.cluster.mesh.ports import MeshPeers
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
 from veil.features.gitops.messages import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 from veil.features.gitops.node.events import EventsOfSources
 from veil.model.manifest.git_sources import RECORDED
 from veil.model.store.names import object_of
-from veil.model.store.objects import ObjectStore
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import namespace_id
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
 
@@ -36,7 +36,7 @@ ASK_DEADLINE_S = 5.0
 class Sources:
     """Serves the statuses of GitSources, and fetches them from the acting home nodes. :meth:`sync` is level-triggered."""
 
-    def __init__(self, *, mesh: Mesh, access: Access, store: ObjectStore, acting: ActingHome) -> None:
+    def __init__(self, *, mesh: MeshPeers, access: Access, store: FeatureStore, acting: ActingHome) -> None:
         self._mesh = mesh
         self._access = access
         self._store = store

@@ -19,7 +19,8 @@ from veil.host.services.state import Site
 from veil.model.manifest.network.http_routes import with_rules
 from veil.model.manifest.network.ingresses import hosts
 from veil.model.manifest.schemas import API_VERSION
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.granted import FindSecret
+from veil.node.ports.store import Apply, FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 
 log = logging.getLogger(__name__)
@@ -46,8 +47,9 @@ class SiteCertificates:
     def __init__(
         self,
         *,
-        store: ObjectStore,
-        apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
+        store: FeatureStore,
+        find_secret: FindSecret,
+        write_secret: Apply,
         acts: Callable[[str], bool],
         sites: Callable[[], Sequence[Site]],
         clock: Clock,
@@ -56,7 +58,8 @@ class SiteCertificates:
         issue: Callable[[Order], Awaitable[Issued]] = issue,
     ) -> None:
         self._store = store
-        self._apply = apply
+        self._find_secret = find_secret
+        self._write_secret = write_secret
         self._acts = acts
         self._sites = sites
         self._clock = clock
@@ -73,8 +76,8 @@ class SiteCertificates:
     @property
     def thumbprints(self) -> Mapping[str, str]:
         """Returns the thumbprint of each namespace's ACME account, with which the node answers the issuer's challenges."""
-        accounts = (secret for secret in self._store.list("Secret") if secret["metadata"]["name"] == ACCOUNT)
-        texts = {str(secret["metadata"]["namespace"]): text_of(secret, THUMBPRINT) for secret in accounts}
+        namespaces = self._store.namespaces("Secret")
+        texts = {namespace: text_of(self._find_secret(namespace, ACCOUNT), THUMBPRINT) for namespace in namespaces}
         return {namespace: text for namespace, text in texts.items() if re.fullmatch(r"[-_A-Za-z0-9]+", text)}
 
     async def sync(self) -> None:
@@ -92,7 +95,7 @@ class SiteCertificates:
     async def _renew_if_due(self, ingress: Obj, name: str, names: tuple[str, ...]) -> None:
         (namespace, _) = key_of(ingress)
         now_s = self._clock.now_s()
-        secret = self._store.find("Secret", namespace, name)
+        secret = self._find_secret(namespace, name)
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
             return
@@ -124,7 +127,7 @@ class SiteCertificates:
         return self._clock.monotonic_s() - self._since_s.setdefault(names, self._clock.monotonic_s()) >= SETTLED_S
 
     async def _order_certificate(self, namespace: str, name: str, names: tuple[str, ...]) -> None:
-        account = text_of(self._store.find("Secret", namespace, ACCOUNT), ACCOUNT_KEY)
+        account = text_of(self._find_secret(namespace, ACCOUNT), ACCOUNT_KEY)
         order = Order(account=account, names=names, directory=self._directory, authorities=self._authorities)
         issued = await self._issue(order)
         await self._write(namespace, name, TLS, {CERTIFICATE: issued.chain, KEY: issued.key})
@@ -132,11 +135,11 @@ class SiteCertificates:
         log.info("%s has a certificate for %s", name, ", ".join(names))
 
     async def _write(self, namespace: str, name: str, kind: str, texts: Mapping[str, str]) -> None:
-        live = self._store.find("Secret", namespace, name)
+        live = self._find_secret(namespace, name)
         data = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
         new_secret: Obj = {"apiVersion": API_VERSION, "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
         wanted = {**(live or new_secret), "spec": {"type": kind, "data": data}}
-        self._store.put(await self._apply(Admitted.of(wanted), live))
+        await self._write_secret(Admitted.of(wanted), live)
 
 
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:

@@ -11,10 +11,10 @@ from veil.base.types import Clock, Obj, PeerId, rfc3339
 from veil.features.web_sites.node.certificates import SiteCertificates
 from veil.features.web_sites.node.planning import Problem, key_of, plan_sites
 from veil.host.services.proxy import ProxyStatus, mark
-from veil.host.services.supervisor import CarrierSupervisor
 from veil.model.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.model.manifest.withheld import withheld_from
-from veil.model.store.objects import ObjectStore
+from veil.node.ports.granted import FindSecret, SiteCarrier
+from veil.node.ports.store import FeatureStore
 
 CONDITION = "Ready"
 STARTING = Problem("Starting", "its node is starting to listen")
@@ -52,8 +52,9 @@ class SiteDirectory:
         self,
         host: SiteHost,
         *,
-        store: ObjectStore,
-        carrier: CarrierSupervisor | None,
+        store: FeatureStore,
+        find_secret: FindSecret,
+        carrier: SiteCarrier | None,
         entrances: Callable[[str], Sequence[PeerId]],
         certificates: SiteCertificates,
         clock: Clock,
@@ -61,6 +62,7 @@ class SiteDirectory:
     ) -> None:
         self._host = host
         self._store = store
+        self._find_secret = find_secret
         self._carrier = carrier
         self._opened: tuple[object, ...] | None = None
         """The sites and certificates that the carrier has been told; None while that is not known."""
@@ -85,7 +87,7 @@ class SiteDirectory:
         held = {site.host: site.namespace for site in self._carrier.sites}
         plan = plan_sites(
             served_here,
-            self._store.find,
+            self._find,
             held=held,
             thumbprints=self._certificates.thumbprints,
             own=self._host.certificate,
@@ -105,6 +107,9 @@ class SiteDirectory:
                 problems = [STARTING]
             refused = self._certificates.problems.get(key_of(ingress))
             self._write_status(ingress, [refused, *problems] if refused else problems, proxy.ports)
+
+    def _find(self, kind: str, namespace: str, name: str) -> Obj | None:
+        return self._find_secret(namespace, name) if kind == "Secret" else self._store.find(kind, namespace, name)
 
     def _write_status(self, ingress: Obj, problems: Sequence[Problem], ports: Sequence[int]) -> None:
         before = ingress.get("status") or {}

@@ -4,7 +4,7 @@ from veil.base.types import Obj, rfc3339
 from veil.model.manifest.backups import EVERY, backup_rules
 from veil.model.manifest.claims import as_own
 from veil.model.store.backups.records import RECORD, BackedClaim, backed_claim, rules_name, state_of
-from veil.model.store.objects import ObjectStore
+from veil.model.store.readers import ObjectReader
 
 BACKED_UP = "BackedUp"
 COPY_FAILED = "CopyFailed"
@@ -16,7 +16,7 @@ OVERDUE_PERIODS = 2
 """Backups are overdue when the last one began so many periods ago."""
 
 
-def backup_condition(claim: Obj, store: ObjectStore, now_s: float) -> Obj | None:
+def backup_condition(claim: Obj, store: ObjectReader, now_s: float) -> Obj | None:
     """Returns the claim's condition BackedUp; None if it has no rule, or if its rule is sealed to other nodes."""
     backed = backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"])
     return _condition_of_backups(backed, store, now_s) if backed is not None else _condition_of_annotation(claim, store)
@@ -27,7 +27,7 @@ def has_stopped(condition: Obj) -> bool:
     return bool(condition["status"] == "False" and condition["reason"] != RULE_REMOVED)
 
 
-def _condition_of_backups(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
+def _condition_of_backups(claim: BackedClaim, store: ObjectReader, now_s: float) -> Obj:
     state = state_of(claim, store)
     rule = claim.rule
     last_s = state.copied_s or claim.since_s
@@ -45,7 +45,7 @@ def _condition_of_backups(claim: BackedClaim, store: ObjectStore, now_s: float) 
     return _condition("True", "CopiesMade", f"the last backup began at {rfc3339(last_s)}", max(claim.since_s, state.failed_s))
 
 
-def _condition_of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
+def _condition_of_annotation(claim: Obj, store: ObjectReader) -> Obj | None:
     """Returns why an annotation on this node has no effect."""
     namespace = claim["metadata"]["namespace"]
     name = claim["metadata"]["name"]

@@ -20,7 +20,7 @@ from veil.model.manifest.claims import address_of, place_of_claim
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.steering import restoring_of
-from veil.model.store.objects import ObjectStore
+from veil.model.store.readers import ObjectReader
 from veil.model.wire.claims import ClaimAddress, ListedCopy, address_at
 
 RECORD = "ConfigMap"
@@ -162,12 +162,12 @@ def state_in(record: Obj | None) -> BackupState | None:
         return None
 
 
-def state_of(claim: BackedClaim, store: ObjectStore) -> BackupState:
+def state_of(claim: BackedClaim, store: ObjectReader) -> BackupState:
     state = state_in(store.find(RECORD, claim.namespace, state_name(claim.name)))
     return state if state is not None and state.uid == claim.uid else BackupState(claim=claim.name, uid=claim.uid)
 
 
-def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float) -> OwnerRules | None:
+def rules_to_record(obj: Obj, live: Obj | None, store: ObjectReader, now_s: float) -> OwnerRules | None:
     """Returns the record to store when ``obj`` replaces ``live``; None if the stored record stays as it is.
 
     The result has no rules if the annotations were removed. A write that leaves this node's annotations alone does not replace
@@ -189,7 +189,7 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
     return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=_owner_uid(obj), since_s=since_s, rules=rules)
 
 
-def rules_to_renew(obj: Obj, store: ObjectStore, now_s: float) -> OwnerRules | None:
+def rules_to_renew(obj: Obj, store: ObjectReader, now_s: float) -> OwnerRules | None:
     """Returns the rules of this node's annotations if their record is gone. A record that differs may be newer, and stays."""
     is_gone = store.find(RECORD, obj["metadata"]["namespace"], rules_name(obj["kind"], obj["metadata"]["name"])) is None
     return rules_to_record(obj, obj, store, now_s) if is_gone else None
@@ -200,23 +200,23 @@ def _owner_uid(obj: Obj) -> str:
     return str(uuid.UUID(bytes=address_of(obj).uid) if obj["kind"] == CLAIM else obj["metadata"]["uid"])
 
 
-def backed_claims(store: ObjectStore, namespace: str = "") -> Iterator[BackedClaim]:
+def backed_claims(store: ObjectReader, namespace: str = "") -> Iterator[BackedClaim]:
     """Yields the claims that have a rule which this node can read, of one namespace or of all."""
     return filter(None, (_with_rule(claim, store) for claim in store.list(CLAIM, namespace or None)))
 
 
-def backed_claim(store: ObjectStore, namespace: str, name: str) -> BackedClaim | None:
+def backed_claim(store: ObjectReader, namespace: str, name: str) -> BackedClaim | None:
     claim = store.find(CLAIM, namespace, name)
     return _with_rule(claim, store) if claim is not None else None
 
 
-def _with_rule(claim: Obj, store: ObjectStore) -> BackedClaim | None:
+def _with_rule(claim: Obj, store: ObjectReader) -> BackedClaim | None:
     for record, volume in records_for(claim, store):
         return BackedClaim(stored=claim, rule=record.rules[volume], since_s=record.since_s)
     return None
 
 
-def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, str]]:
+def records_for(claim: Obj, store: ObjectReader) -> Iterator[tuple[OwnerRules, str]]:
     """Yields the records with a rule for the claim, and its key in them: first its own, then that of its StatefulSet.
 
     A StatefulSet's record still applies after its deletion, until another StatefulSet of that name is written.
@@ -229,7 +229,7 @@ def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, st
     yield from template_records(store, namespace, name)
 
 
-def template_records(store: ObjectStore, namespace: str, name: str) -> Iterator[tuple[OwnerRules, str]]:
+def template_records(store: ObjectReader, namespace: str, name: str) -> Iterator[tuple[OwnerRules, str]]:
     """Yields the records of StatefulSets that have a rule for a claim of that name, and its key in them."""
     # Such a claim is named VOLUME-STATEFULSET-REPLICA, and the volume's name may end at any dash.
     dashes = [index for index, character in enumerate(name) if character == "-"]

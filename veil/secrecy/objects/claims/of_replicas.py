@@ -25,13 +25,13 @@ from veil.model.manifest.steering import (
     places_of,
     restoring_of,
 )
-from veil.model.store.objects import ObjectStore
+from veil.model.store.readers import ObjectReader
 from veil.model.wire.claims import ClaimAddress, address_at
 from veil.model.wire.scalars import LABELS_MAX
 from veil.secrecy.objects.claims.uses import claims_by_replica, instances_of, running_place
 
 
-def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
+def new_claim(workload: Obj, address: ClaimAddress, store: ObjectReader) -> Obj:
     """Returns the claim for a replica's volume.
 
     Only the node that received the StatefulSet knows the template's labels. Other nodes copy them from the first claim.
@@ -52,7 +52,7 @@ def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
     }
 
 
-def lacking_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
+def lacking_claims(workload: Obj, store: ObjectReader) -> list[Obj]:
     """Returns the claims to write for the replicas that have a node. An empty claim of the same name adopts the directory."""
     to_write = []
     for address, place in _directories(workload, store).items():
@@ -70,14 +70,14 @@ def lacking_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
     return to_write
 
 
-def unclaimed_directories(workload: Obj, store: ObjectStore) -> list[str]:
+def unclaimed_directories(workload: Obj, store: ObjectReader) -> list[str]:
     """Returns the names of the directories that would end with a StatefulSet, because no claim names them yet."""
     directories = () if goes_by_claims(workload) else _directories(workload, store)
     claims = {address: store.find(KIND, address.namespace, address.claim) for address in directories}
     return [address.claim for address, claim in claims.items() if claim is None or address_of(claim) != address]
 
 
-def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
+def outdated_claims(workload: Obj, store: ObjectReader) -> list[Obj]:
     """Returns updated copies of the claims that have to grow with their template, or to follow the retention policy."""
     to_write = []
     for replica, claims in claims_by_replica(workload, store).items():
@@ -92,7 +92,7 @@ def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
     return to_write
 
 
-def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
+def spared_claims(live: Obj, spec: Obj, store: ObjectReader) -> list[Obj]:
     """Returns updated copies of the claims to exempt from the retention policy before a StatefulSet gets ``spec``.
 
     A new `whenScaled: Delete` would delete the claims that an earlier scaling has left, because `whenDeleted` has marked them.
@@ -110,7 +110,7 @@ def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
     return spared
 
 
-def _directories(workload: Obj, store: ObjectStore) -> Mapping[ClaimAddress, str]:
+def _directories(workload: Obj, store: ObjectReader) -> Mapping[ClaimAddress, str]:
     """Returns the place of each directory that a replica has, or is about to get."""
     places = {} if goes_by_claims(workload) else dict.fromkeys(restoring_of(workload), "")
     for instance in instances_of(workload, store):

@@ -10,12 +10,12 @@ from veil.model.manifest.kubernetes.volume_claims import KIND, named_claims
 from veil.model.manifest.steering import ENDS_WITH, common_place, goes_by_claims, origin_of, places_of
 from veil.model.manifest.withheld import withheld_from
 from veil.model.rollout.instance import observed_of
-from veil.model.store.objects import ObjectStore
+from veil.model.store.readers import ObjectReader
 from veil.model.wire.claims import ClaimAddress
 from veil.model.wire.steering import APART, Places, place_of, same_place
 
 
-def instances_of(workload: Obj, store: ObjectStore) -> list[Obj]:
+def instances_of(workload: Obj, store: ObjectReader) -> list[Obj]:
     """Returns the Instances of a workload that this node knows."""
     instances = store.list("Instance", workload["metadata"]["namespace"])
     return [instance for instance in instances if instance["spec"]["workload"] == workload["metadata"]["name"]]
@@ -27,12 +27,12 @@ def running_place(instance: Obj) -> str:
     return place_of(parse_peer_id(peer)) if peer and observed_of(instance).phase in ("Creating", "Running") else ""
 
 
-def instances_using(claim: Obj, store: ObjectStore) -> list[Obj]:
+def instances_using(claim: Obj, store: ObjectReader) -> list[Obj]:
     """Returns the Instances whose workloads give them the claim, in whatever phase."""
     return instances_using_each([claim], store)[0]
 
 
-def instances_using_each(claims: Sequence[Obj], store: ObjectStore) -> list[list[Obj]]:
+def instances_using_each(claims: Sequence[Obj], store: ObjectReader) -> list[list[Obj]]:
     """Returns :func:`instances_using` for each claim, by one pass over the Instances of their workloads."""
     by_workload: dict[str, dict[str, list[Obj]]] = {}
 
@@ -51,7 +51,7 @@ def instances_using_each(claims: Sequence[Obj], store: ObjectStore) -> list[list
     return [users_of(claim) for claim in claims]
 
 
-def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
+def workloads_using(claim: Obj, store: ObjectReader) -> Iterator[Obj]:
     """Yields the workloads that may use the claim.
 
     That includes a workload whose template this node cannot read, if it has data on the claim's node.
@@ -64,7 +64,7 @@ def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
             yield workload
 
 
-def claims_by_replica(workload: Obj, store: ObjectStore) -> dict[int, list[Obj]]:
+def claims_by_replica(workload: Obj, store: ObjectReader) -> dict[int, list[Obj]]:
     """Returns the stored claims that belong to a StatefulSet's replicas, also to those that are not wanted now."""
     claims: dict[int, list[Obj]] = {}
     for claim in store.list(KIND, workload["metadata"]["namespace"]) if own_volumes(workload) else ():
@@ -86,7 +86,7 @@ def _mount_address(workload: Obj, claim: Obj) -> ClaimAddress | None:
     return address if goes_by_claims(workload) or address_of(claim) == address else None
 
 
-def places_for(workload: Obj, store: ObjectStore, finds_claims: Callable[[str], bool]) -> Places | None:
+def places_for(workload: Obj, store: ObjectReader, finds_claims: Callable[[str], bool]) -> Places | None:
     """Returns where each replica has to run for its claims; None while the claims do not decide that.
 
     ``finds_claims`` says whether the node at a place mounts the directory that a claim names. A node before 0.8.0 would start the

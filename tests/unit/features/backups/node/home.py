@@ -4,6 +4,7 @@ import asyncio
 import base64
 import uuid
 from collections.abc import Callable
+from functools import partial
 from typing import Any, cast
 
 from tests.doubles.clocks import LoopClock
@@ -31,6 +32,7 @@ from veil.model.store.objects import ObjectStore
 from veil.model.wire import compatibility
 from veil.model.wire.claims import ClaimAddress, ListedCopy
 from veil.model.wire.steering import is_at, place_of
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims.of_replicas import lacking_claims
 from veil.secrecy.placement.holder import DataHolder
@@ -85,9 +87,10 @@ class BackupHome:
         """Makes the supervision anew: it knows only what is on the chain."""
         store, clock, random = self.store, self.clock, SeededRandom()
         orders = BackupOrders(
-            store,
+            FeatureStore(store),
             cast(Any, self),
             random,
+            find_secret=partial(store.find, "Secret"),
             access_of=access_of,
             holder_at=self._holder_at,
             here=self._jobs[HOME].serve,

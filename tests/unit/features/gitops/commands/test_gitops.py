@@ -11,8 +11,9 @@ import yaml
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.cli.invocation import CommandWatches, Ran, Veil
 from tests.waiting import until
+from veil.base.types import LABEL_GITSOURCE
 from veil.errors import RefNotFound
-from veil.features.gitops.owner import OWNER, mark
+from veil.features.gitops.owner import mark
 
 COMMIT = "4f" * 20
 SECRET = "s3cr3t"
@@ -167,7 +168,7 @@ async def test_a_deletion_that_nobody_ends_says_what_it_waits_for(veil: Veil, se
 async def test_suspending_a_source_from_git_says_where_else_that_is_said(veil: Veil, served: FakeNode, shop: Path) -> None:
     outer = served.store.put(a_gitsource("outer"))
     live, identity = served.store.get("GitSource", "default", "shop"), ("GitSource", "default", "shop")
-    labels = {OWNER: mark(outer["metadata"]["uid"], identity)}
+    labels = {LABEL_GITSOURCE: mark(outer["metadata"]["uid"], identity)}
     served.store.put({**live, "metadata": {**live["metadata"], "labels": labels}})
     ran = await veil("gitops", "suspend", "shop")
     assert (ran.code, ran.out) == (0, "gitsource.veil.dev/shop suspended\n")

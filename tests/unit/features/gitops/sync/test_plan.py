@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from veil.api.field_managers import apply
-from veil.base.types import Obj
+from veil.base.types import LABEL_GITSOURCE, Obj
 from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.owned_fields import SYNC, as_applied
-from veil.features.gitops.owner import OWNER, Identity, is_owned, mark
+from veil.features.gitops.owner import Identity, is_owned, mark
 from veil.features.gitops.sync.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan
 
 ME, OTHER = "uid-me", "uid-other"
@@ -27,7 +27,7 @@ def obj(name: str, image: str = "busybox:1", **metadata: Any) -> Obj:
 
 
 def live(name: str, owner: str = ME, image: str = "busybox:1", **labels: str) -> Obj:
-    marks = {OWNER: mark(owner, named(name))} if owner else {}
+    marks = {LABEL_GITSOURCE: mark(owner, named(name))} if owner else {}
     notes = as_applied(obj(name), owner, named(name))["metadata"]["annotations"]
     return obj(name, image, uid=f"uid-{name}", resourceVersion="7", labels=labels | marks, annotations=notes)
 
@@ -171,5 +171,5 @@ def test_what_is_handed_over_needs_no_word() -> None:
 def test_the_mark_names_nobody_and_is_bound_to_its_object() -> None:
     one, other = mark(ME, named("a")), mark(ME, named("b"))
     assert one != other
-    assert one == as_applied(obj("a"), ME, named("a"))["metadata"]["labels"][OWNER]
+    assert one == as_applied(obj("a"), ME, named("a"))["metadata"]["labels"][LABEL_GITSOURCE]
     assert ME not in one

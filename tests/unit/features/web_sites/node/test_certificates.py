@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -20,6 +21,7 @@ from veil.features.web_sites.node.issuing import Issued, Order
 from veil.host.services import proxy
 from veil.host.services.state import STATE, StateFile
 from veil.host.services.supervisor import CarrierSupervisor
+from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
 
 pytestmark = pytest.mark.looptime
@@ -49,8 +51,9 @@ class Home:
     def by(self, address: str) -> SiteCertificates:
         """``address``: the issuer's."""
         return SiteCertificates(
-            store=self.store,
-            apply=self._apply,
+            store=FeatureStore(self.store),
+            find_secret=partial(self.store.find, "Secret"),
+            write_secret=self._write,
             acts=lambda namespace: self.is_mine,
             sites=lambda: self.running.sites,
             clock=self.clock,
@@ -58,9 +61,11 @@ class Home:
             issue=self._issue,
         )
 
-    async def _apply(self, wanted: Admitted, live: Obj | None) -> Obj:
+    async def _write(self, wanted: Admitted, live: Obj | None) -> Obj:
         metadata = {"name": wanted.parts.name, "namespace": wanted.parts.namespace}
-        return {"apiVersion": "veil.dev/v1alpha1", "kind": wanted.parts.kind, "metadata": metadata, "spec": wanted.spec}
+        return self.store.put(
+            {"apiVersion": "veil.dev/v1alpha1", "kind": wanted.parts.kind, "metadata": metadata, "spec": wanted.spec}
+        )
 
     async def _issue(self, order: Order) -> Issued:
         if not order.names:
@@ -83,7 +88,8 @@ class Home:
         await asyncio.sleep(seconds)
         sites = SiteDirectory(
             SiteHost(peer=ME, name="home", ports=(80, 443), addresses=lambda: ["192.0.2.1", "home.test"], certificate=lambda: ""),
-            store=self.store,
+            store=FeatureStore(self.store),
+            find_secret=partial(self.store.find, "Secret"),
             carrier=self.running,
             entrances=lambda namespace: self.entrances,
             certificates=self.certificates,
