@@ -18,7 +18,6 @@ from veil.api.verbs.context import Warnings, Write, WriteContext
 from veil.base.types import Obj
 from veil.client.kinds import GROUP
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.model.manifest import earlier_releases
 from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS
 from veil.model.manifest.validation import secret_reach
 from veil.model.manifest.values.located import Path, as_is
@@ -35,8 +34,6 @@ def validated(context: WriteContext, write: Write, new: Obj, sent: Obj) -> tuple
     live = write.live
     store = context.store
     admitted, warnings = admissible(new, live, write.options.validation, form=written_as(kind))
-    if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, store.list("Node"))):
-        warnings += (text,)
     new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
     new, admitted, set_aside = without_unwritable_preferences(new, admitted, live, context.writer)
     new, admitted, not_stored = as_stored(new, admitted, live)

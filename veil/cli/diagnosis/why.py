@@ -135,7 +135,7 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
         kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
         raise ObjectMissing(client, name, namespace, *kinds)
     instances = client.list(INSTANCES, namespace, labels=f"veil.dev/workload={name}")["items"]
-    return of_workload(workload, instances) + misread_by(workload, client.list(NODES)["items"])
+    return of_workload(workload, instances)
 
 
 def of_instance(instance: Obj) -> list[Diagnosis]:
@@ -226,14 +226,6 @@ def of_ingress(ingress: Obj) -> Diagnosis:
     """Returns the diagnosis of the Ingress's only condition, which says whether its sites are served."""
     conditions = conditions_of(ingress) or [{"type": "Ready"}]
     return _diagnosis("Ingress", ingress, conditions[0]["type"], conditions[0])
-
-
-def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
-    """Returns what may go wrong because members run an earlier release."""
-    from veil.model.manifest.earlier_releases import warning
-
-    text = warning(workload.get("spec") or {}, nodes)
-    return [_diagnosis("Workload", workload, "Placed", {"reason": "EarlierRelease", "message": text})] if text else []
 
 
 def of_source(source: Obj) -> Diagnosis:

@@ -20,7 +20,6 @@ from veil.cli.diagnosis.why import (
     label_notes,
     leave_notes,
     mark_notes,
-    misread_by,
     node_notes,
     of_instance,
     of_workload,
@@ -125,14 +124,6 @@ def test_a_placed_instance_is_told_by_its_ready_condition() -> None:
 def test_an_unchecked_decryption_is_told_besides() -> None:
     well, unchecked = of_instance(running("hello-1-0", condition("DecryptionChecked", "DecryptionUnchecked")))
     assert (well.cause, unchecked.cause) == (Cause.WELL, Cause.DECRYPTION_UNCHECKED)
-
-
-def test_members_of_an_earlier_release_are_named_where_they_misread_it() -> None:
-    old = a_node("node-1", "Active", None, condition("Reachable", "SwimAlive", "True"))
-    workload = a_workload(ordered=True)
-    (finding,) = misread_by(workload, [old])
-    assert (finding.reason, "node-1" in finding.message) == ("EarlierRelease", True)
-    assert misread_by(a_workload(), [old]) == []
 
 
 def test_an_instance_that_nobody_spoke_of_is_told_as_that() -> None:
