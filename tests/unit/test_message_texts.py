@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from tests.syntax import parsed
-from veil.model.wire.released import sentences
+from veil.model.released import sentences
 
 ROOT = Path(__file__).parents[2]
 
 READERS = {
-    "veil/model/wire/released/sentences.py": "what 0.8.0 has only as words",
+    "veil/model/released/sentences.py": "what 0.8.0 has only as words",
     "veil/model/wire/site_rules.py:refusals_in": "the sites' refusals, which 0.8.0 has only as words; this module writes them",
     # Texts of other programs.
     "veil/secrecy/access/roles.py:_read": "msgspec",

@@ -7,9 +7,10 @@ import pytest
 from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.conformance.setting import join
 from veil.base.types import Address, Digest
-from veil.cluster.channel.contract import EARLIER_RELEASES, Anchor, ChannelContract, channel_creation, check_channel
+from veil.cluster.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
 from veil.cluster.channel.forks import UpdateReceipt
 from veil.cluster.channel.signatures import ChannelSignatures
+from veil.cluster.released.contracts import EARLIER_CHANNELS
 from veil.errors import ConfigInvalid, Conflict, InvalidInput, Refused, Untrusted
 from veil.model.wire.channel import Update
 
@@ -67,7 +68,7 @@ async def test_a_channel_is_known_by_its_code(deployed: Any, address: Address) -
         await check_channel(client, deployed.registry)
 
 
-@pytest.mark.parametrize("release", EARLIER_RELEASES)
+@pytest.mark.parametrize("release", EARLIER_CHANNELS)
 async def test_a_node_anchors_in_the_channel_of_an_earlier_release(deployed: Any, release: str) -> None:
     await join(deployed, 1)
     receipt = await (await deployed.client()).sender.send(None, channel_creation(deployed.registry, release))

@@ -19,12 +19,12 @@ from veil.cluster.chain.standstill import Standstill
 from veil.cluster.channel.channel import Channel, ChannelChain
 from veil.cluster.channel.contract import ChannelContract, channel_creation
 from veil.cluster.mesh.ports import PeerState
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.projection import Projection
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import KINDS, Envelope, encode_envelope, object_id
 from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy, changed
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain

@@ -13,10 +13,10 @@ from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.records import role_address, role_id
 from veil.cluster.channel.authority import Authority
 from veil.errors import Conflict
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import KINDS, object_id
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.secrecy.access.access import Access
 from veil.secrecy.access.table import Party

@@ -16,10 +16,10 @@ from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.contract import calldata
 from veil.cluster.chain.governance.deploy import sending
 from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.journal import Journal
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain

@@ -20,6 +20,7 @@ from veil.cluster.chain.records import role_address, role_id
 from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import Forbidden
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.journal import Binding, Journal
 from veil.model.wire.codec import encode
 from veil.model.wire.merkle import root_of
@@ -27,7 +28,6 @@ from veil.model.wire.nodes import NodeInfo, labels_digest
 from veil.model.wire.objects import object_id
 from veil.model.wire.offers import HOSTNAME_LABEL
 from veil.model.wire.placement.rounds import LeafBatch
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 
 pytestmark = pytest.mark.chain

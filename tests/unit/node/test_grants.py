@@ -9,11 +9,11 @@ from veil.base.types import ObjectId
 from veil.host.agent.machine.consent import Consent
 from veil.host.agent.volumes.nfs import NfsMounts
 from veil.model.manifest.machine_needs import needs_of
+from veil.model.released.resources import ENTRIES_MAX
 from veil.model.wire.codec import decode
 from veil.model.wire.forms import write_resources
 from veil.model.wire.needs import ContainerResources, MachineNeeds
 from veil.model.wire.objects import Resources
-from veil.model.wire.released.resources import ENTRIES_MAX
 from veil.node.grants import Grants
 
 OWN, OTHERS = ObjectId(bytes(32)), ObjectId(bytes([1]) * 32)

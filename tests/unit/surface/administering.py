@@ -38,10 +38,10 @@ from veil.cluster.mesh.blobs import BlobStore
 from veil.host.datasets.approvals import WaitingProgram
 from veil.host.datasets.programs import DatasetProgram
 from veil.host.datasets.site import DatasetFiles
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import digest, encode
 from veil.model.wire.nodes import KeyEpoch, NodeInfo
 from veil.model.wire.objects import object_id
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.secrecy.ceremony.dealing import Dealt
 

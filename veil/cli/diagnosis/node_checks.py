@@ -8,14 +8,14 @@ from collections.abc import Iterator, Sequence
 
 from veil.base.types import Obj
 from veil.cli.diagnosis.dealer_checks import of_dealers
-from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
+from veil.cli.released.open_marks import ROTATE, SHOWS_ORDER
 from veil.client.command_line.check_results import ADD_RIGHT, SEE_GUARD, CheckResult, Level
 from veil.cluster.chain.endpoints import finality
 from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid, Untrusted
 from veil.model.manifest.values.conditions import StatusCondition, conditions_of
+from veil.model.released import sentences
 from veil.model.wire.compatibility import OLDEST_PEER, release_of, version_text
-from veil.model.wire.released import sentences
 
 ADVICE = {
     "Registered": "have the node registered and approved",

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from veil.model.wire.released import sentences
+from veil.model.released import sentences
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from veil.base.settings.loading import load_settings
 from veil.base.types import Address
-from veil.cli.superseded import superseded
+from veil.cli.released.superseded import superseded
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.governance import upgrades

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
+from veil.cli.released.open_marks import ROTATE, SHOWS_ORDER
 
 if TYPE_CHECKING:
     from veil.model.wire.nodes import KeyEpoch

@@ -25,7 +25,7 @@ from veil.cli.registry.administration import (
 from veil.cli.registry.channel import deploy_channel
 from veil.cli.registry.role import role
 from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
-from veil.cli.superseded import old_channel, old_governor, superseded
+from veil.cli.released.superseded import old_channel, old_governor, superseded
 from veil.client.command_line.groups import CommandGroup
 from veil.cluster.chain.governance.time_to_leave import DELAY_S, RESOLVE_PERIOD_S, UNBOND_PERIOD_S, too_short
 

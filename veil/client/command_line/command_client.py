@@ -11,7 +11,7 @@ from veil.client.command_line.missing import ObjectMissing
 from veil.client.kinds import CLUSTERPOLICIES, NAMESPACES, RESOURCES
 from veil.client.requests import PERMITTED, Call
 from veil.errors import Forbidden, NotFound, VeilError
-from veil.model.wire.released import sentences
+from veil.model.released import sentences
 
 _NAMESPACE = re.compile(r"/namespaces/([^/]+)/")
 

@@ -14,13 +14,12 @@ from veil.cluster.chain.events.logs import RawLog
 from veil.cluster.chain.events.plain_logs import PlainLogs
 from veil.cluster.chain.governance.released_code import CHANNEL_DOMAIN, is_made_by
 from veil.cluster.channel.forks import UpdateReceipt
+from veil.cluster.released.contracts import EARLIER_CHANNELS
 from veil.errors import ChainUnavailable, ConfigInvalid, Refused, Untrusted
 from veil.model.wire.codec import digest
 
 ARTIFACT = "VeilChannel"
 
-EARLIER_RELEASES = ("0.2.0",)
-"""Names the first release of each earlier code of the contract. Clusters may still use that code."""
 
 LOOKED_BACK_BLOCKS = 1_000
 """How far back anchors are looked for: over three hours of Ethereum, and 100 requests where an endpoint grants ten blocks."""
@@ -136,7 +135,7 @@ class ChannelContract:
 
         The oldest is tried first: newer code cannot be made for an old registry.
         """
-        for release in (*EARLIER_RELEASES, ""):
+        for release in (*EARLIER_CHANNELS, ""):
             if await is_released(self._chain, self._address, release):
                 return True
         return False

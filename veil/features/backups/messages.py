@@ -4,9 +4,9 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from veil.model.released import sentences
 from veil.model.wire.claims import ClaimAddress, CopyId, ListedCopy
 from veil.model.wire.codec import Message
-from veil.model.wire.released import sentences
 from veil.model.wire.scalars import HOOK_TIMEOUT_MAX_S, Bytes16, UInt
 
 BACKUP = "backup/2"

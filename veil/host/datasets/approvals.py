@@ -12,7 +12,7 @@ from veil.errors import ConfigInvalid
 from veil.host.datasets.programs import Changes, DatasetProgram, without_secrets
 from veil.host.datasets.record import DatasetRecord, RecordEntry, RecordEvent
 from veil.host.datasets.rules import Permission
-from veil.model.wire.released import sentences
+from veil.model.released import sentences
 
 APPROVALS = "approvals.json"
 

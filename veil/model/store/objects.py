@@ -24,10 +24,10 @@ from veil.base.identity import DiskKey
 from veil.base.secret_data import with_secret_data
 from veil.base.types import Clock, Obj, Random, SystemClock, SystemRandom, metadata_of, rfc3339
 from veil.errors import ConfigInvalid, NotFound, Refused
+from veil.model.released.sealed_columns import seal_columns
 from veil.model.store.database import open_cache
 from veil.model.store.groups import GroupOf, Groups, Name
 from veil.model.store.schema import STORE_SCHEMA, STORE_VERSION
-from veil.model.store.sealed_columns import seal_columns
 
 WATCH_WINDOW_EVENTS = 4096
 """How many events of one kind a watcher can be behind."""

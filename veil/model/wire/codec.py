@@ -37,7 +37,7 @@ class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_field
 
 
 class ReleasedForm(Message, frozen=True):
-    """Describes an earlier release's form of what is an :class:`ExtensibleMessage` today (:mod:`veil.model.wire.released`)."""
+    """Describes an earlier release's form of what is an :class:`ExtensibleMessage` today (:mod:`veil.model.released`)."""
 
     def present_fields(self) -> Fields:
         """Returns what this form says, by the names of today's fields."""

@@ -1,7 +1,7 @@
 """Writes envelopes and resources in a form that every node of the cluster can read.
 
 There are two forms. The *extensible* one names its fields, and so can get new ones. The *released* one is the fixed form of
-releases up to 0.3.0 (:mod:`veil.model.wire.released`). A node writes it for as long as the cluster's least version allows nodes
+releases up to 0.3.0 (:mod:`veil.model.released`). A node writes it for as long as the cluster's least version allows nodes
 that read no other.
 
 Callers pass :func:`veil.model.wire.policy.reads_extensible` of the registry's policy as ``extensible``. Reading needs no such
@@ -16,11 +16,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded, WireInvalid
+from veil.model.released.envelope import STEERING_LABELS, EnvelopeV4
+from veil.model.released.resources import ResourcesV1
 from veil.model.wire.codec import ExtensibleMessage, M, decode, encode, sha256
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
-from veil.model.wire.released.envelope import STEERING_LABELS, EnvelopeV4
-from veil.model.wire.released.resources import ResourcesV1
 
 FIGURES_MAX_BYTES = 420
 """How large one container's figures are at most: four reserved ones, and eight quantities of 32 characters with their names.

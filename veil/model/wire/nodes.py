@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from veil.base.identity import Identity
 from veil.base.types import Address, ClusterId, Digest, PeerId, marks_of
 from veil.errors import LimitExceeded
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import ExtensibleMessage, Message, decode, digest, encode
 from veil.model.wire.forms import for_older_nodes, require_carried
 from veil.model.wire.objects import Name
 from veil.model.wire.offers import FLAG_LABELS, HOSTNAME_LABEL, LEAVE_LABEL, NodeOffers
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.scalars import Bytes16, Bytes32, Labels, Taints, UInt
 from veil.model.wire.signed import Signed, sign, verify_signature
 

@@ -14,14 +14,14 @@ from msgspec.structs import replace
 
 from veil.base.types import Figures, NamespaceId, ObjectId, namespace_of
 from veil.errors import LimitExceeded, WireInvalid
+from veil.model.released.envelope import EnvelopeV4
+from veil.model.released.resources import ResourcesV1
 from veil.model.wire.codec import ExtensibleMessage, Message, canonical, decode, encode, fields_of
 from veil.model.wire.datasets import DATASETS_PER_TEMPLATE_MAX, Tag
 from veil.model.wire.names import LONG_NAME_MAX_CHARS
 from veil.model.wire.needs import ContainerResources, GpuWish, MachineNeeds
 from veil.model.wire.offers import runtime_labels
 from veil.model.wire.placement_rules import APART_RULES_MAX, Apart, NodeAffinity
-from veil.model.wire.released.envelope import EnvelopeV4
-from veil.model.wire.released.resources import ResourcesV1
 from veil.model.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt
 from veil.model.wire.steering import PLACE_CHARS, Steering
 

@@ -10,12 +10,12 @@ from msgspec import Meta, ValidationError, convert, field
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, WireInvalid
+from veil.model.released.policy import POLICY_FORMS
 from veil.model.wire import compatibility
 from veil.model.wire.codec import ExtensibleMessage, Fields, decode, encode, fields_of
 from veil.model.wire.compatibility import ANY_VERSION, Release, version_text
 from veil.model.wire.nodes import Profile
 from veil.model.wire.placement.rounds import CANDIDATES_MAX
-from veil.model.wire.released.policy import POLICY_FORMS
 from veil.model.wire.scalars import UInt
 from veil.model.wire.signers import SIGNERS_MAX, TrustedSigner
 

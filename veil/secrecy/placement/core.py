@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable
 
 from veil.base.types import Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
+from veil.model.released import sentences
 from veil.model.wire.codec import Message, decode
 from veil.model.wire.peers.status import HeldRecords, StatusAck, StatusEntry, StatusRecord
 from veil.model.wire.placement import admission, endorsements, groups, holders, marks, rounds, silence, takeovers, waiting
 from veil.model.wire.placement.holdings import HoldingsAnswer
 from veil.model.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
-from veil.model.wire.released import sentences
 from veil.model.wire.signed import Signed, open_signed
 from veil.secrecy.fhe.pads.batch import OwnBatch
 from veil.secrecy.placement.committee.admissions import Admissions

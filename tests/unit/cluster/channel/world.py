@@ -22,12 +22,12 @@ from veil.cluster.channel.contract import Anchor
 from veil.cluster.channel.forks import UpdateReceipt
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import Conflict
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.projection import Projection
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import KINDS, Envelope, encode_envelope, object_id
 from veil.model.wire.policy import ClusterPolicy, changed
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 
 CONTRACT = Address(to_checksum_address("0x" + "C4" * 20))

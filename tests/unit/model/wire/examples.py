@@ -26,7 +26,7 @@ def message_types() -> dict[str, type[Message]]:
     """Every message of veil.model.wire and of the features by its tag."""
     for module in pkgutil.walk_packages(veil.model.wire.__path__, "veil.model.wire."):
         importlib.import_module(module.name)
-    places = ("veil.model.wire.", *(module.__name__ for module in modules_named("messages")))
+    places = ("veil.model.wire.", "veil.model.released.", *(module.__name__ for module in modules_named("messages")))
     found: dict[str, type[Message]] = {}
     waiting = [Message]
     while waiting:

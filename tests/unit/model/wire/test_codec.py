@@ -13,12 +13,12 @@ from hypothesis import strategies as st
 
 from tests.seeds import SEED
 from veil.errors import LimitExceeded, WireInvalid
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import MESSAGE_MAX_BYTES, decode, digest, encode, sha256
 from veil.model.wire.nodes import NodeInfo
 from veil.model.wire.objects import ENVELOPE_MAX_BYTES, Body, Envelope, encode_envelope, same_template
 from veil.model.wire.placement.rounds import Accept, Commit
 from veil.model.wire.placement_rules import Apart, LabelTest
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.steering import Steering
 
 FILES = [json.loads(path.read_text()) for path in Path(__file__).parent.glob("vectors/*.json")]

@@ -9,15 +9,15 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded
+from veil.model.released.envelope import STEERING_LABELS, EnvelopeV4
+from veil.model.released.node_info import NodeInfoV3
+from veil.model.released.resources import ResourcesV1
 from veil.model.wire.codec import canonical, decode, encode, sha256
 from veil.model.wire.forms import write_envelope, write_resources
 from veil.model.wire.needs import ContainerResources, MachineNeeds
 from veil.model.wire.nodes import NodeInfo, node_info_form
 from veil.model.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, same_template
 from veil.model.wire.offers import NodeOffers
-from veil.model.wire.released.envelope import STEERING_LABELS, EnvelopeV4
-from veil.model.wire.released.node_info import NodeInfoV3
-from veil.model.wire.released.resources import ResourcesV1
 from veil.model.wire.steering import APART, NOT_FETCHED, Steering, is_at, place_of, same_place
 
 ANNEX = Annex(object_id=bytes(32), salt=b"s" * 16)

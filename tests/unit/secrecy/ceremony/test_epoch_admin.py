@@ -12,10 +12,10 @@ from veil.base.types import Address, Digest, Epoch, Generation
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import ConfigInvalid, NotFound
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import digest, encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, object_id
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.secrecy.ceremony.dealing import next_number
 from veil.secrecy.ceremony.epoch_admin import activate, retire, states

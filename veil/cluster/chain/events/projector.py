@@ -56,13 +56,13 @@ from veil.cluster.chain.ports import (
     Rollback,
 )
 from veil.errors import Untrusted
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.projection import Projection
 from veil.model.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NodeRow, ObjectRow
 from veil.model.store.writer import Writer
 from veil.model.wire.codec import decode
 from veil.model.wire.nodes import NodeInfo, check_possession
 from veil.model.wire.objects import KINDS, same_template
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import Signed, open_signed
 
 BATCH_MAX = 1024

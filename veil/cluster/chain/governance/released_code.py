@@ -22,15 +22,6 @@ ANYBODY = Address("0x" + "11" * 20)
 """Constructors that need an account, but do not write it into the code, get this one."""
 
 
-EARLIER = {
-    "fd0d686346795c3fc1ef0e00a7ec0f3db0961443a6a49f8981beaaf26b98cd90": "0.1.0",
-    "1e6b97d89ede7329bac508a5aa6f0e9f183cdda75644221ecc76be4d9c7cf7c0": "0.2.0 or 0.3.0",
-    "afb0876d24751d06932b542a94552aa62df765b9ae4d6bdf81ed8f89e1fcfca0": "0.4.0 to 0.7.0",
-    "b4ef3ab882aa4eeb8e4e0b14b54a2070e03fd321f6071c6fa8c5c8c4a43f58b5": "0.8.0",
-}
-"""Names the releases before this one by the :func:`fingerprint` of their implementation."""
-
-
 async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
     """Returns the hash of an implementation and its extensions, without the addresses that are written into the code."""
     own_code = await code_at(endpoints, code)

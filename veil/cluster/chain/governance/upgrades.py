@@ -14,13 +14,14 @@ from veil.cluster.chain.contract import web3_of
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.deploy import ADMIN, NOWHERE, deploy_code
 from veil.cluster.chain.governance.governor import Governor, governor_among
-from veil.cluster.chain.governance.released_code import EARLIER, check_code, fingerprint, released_parts
+from veil.cluster.chain.governance.released_code import check_code, fingerprint, released_parts
 from veil.cluster.chain.governance.timelock import ContractCall, Operation, Timelock
 from veil.cluster.chain.governance.timelock_events import TimelockState, read_timelock
 from veil.cluster.chain.governance.unsigned import sender_of
 from veil.cluster.chain.queries import code_at
 from veil.cluster.chain.records import StakeTerms, organisation_role, role_id
 from veil.cluster.chain.reverts import ROLES
+from veil.cluster.released.contracts import EARLIER_REGISTRIES
 from veil.errors import Conflict, Forbidden, NotFound, Refused
 
 IMPLEMENTATION_SLOT = "0x360894a13ba1a3210667c828492db98dca3e2076cc3735a920a3ca505d382bbc"
@@ -117,7 +118,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         ),
         governor=governor.address if governor is not None else None,
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
-        earlier_release=EARLIER.get(await fingerprint(chain.endpoints, code, extension), ""),
+        earlier_release=EARLIER_REGISTRIES.get(await fingerprint(chain.endpoints, code, extension), ""),
         council=council,
         has_stakes=bool(terms.min_stake_wei or balance_wei),
     )

@@ -12,9 +12,10 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.base.durable import make_folder, replace_file
+from veil.base.durable import make_folder
 from veil.base.processes import subprocesses
 from veil.cluster.members_chain.files import ChainFiles, short_path
+from veil.cluster.released.chain_folder import convert_folder
 
 NAME = "veil-chain"
 
@@ -94,14 +95,7 @@ def lay_out(files: ChainFiles, user: ProgramsUser) -> None:
     """
     open_passage(files.root, files.geth.parent)
     user.give_folder(files.programs)
-    for earlier in files.root.glob("signed-*.json"):
-        signed = earlier.read_bytes()
-        with user.acting_on(files.programs / earlier.name) as path:
-            if not path.exists():
-                replace_file(path, signed)
-        earlier.unlink()
-    for copy in files.root.glob("data/consensus-*/config/node_key.json"):
-        copy.unlink()
+    convert_folder(files.root, files.programs, user.acting_on)
     for socket in (files.geth_socket, files.comet_socket):
         if not socket.is_symlink():
             socket.unlink(missing_ok=True)

@@ -20,7 +20,7 @@ from veil.features.backups.restic.snapshots import RestoredBackup, StoredBackup
 from veil.features.backups.restic.space import SpaceWatch, free_bytes
 from veil.host.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
 from veil.host.runtime.machine.trees import exchange, sync_disk
-from veil.model.wire.released.sentences import CANNOT_RESTORE
+from veil.model.released.sentences import CANNOT_RESTORE
 
 SLACK_BYTES = 1 << 20
 """What a restore may take beyond the claim's size: the claim's own directory, and what file systems round differently."""

@@ -29,6 +29,8 @@ from veil.base.concurrency.retries import retrying
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.identity import DiskKey
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
+from veil.host.released.listeners import without_listener
+from veil.host.released.outside_users import check_outside
 from veil.host.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
 from veil.host.runtime.containerd import events as event_stream
 from veil.host.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable
@@ -42,7 +44,6 @@ from veil.host.runtime.containerd.isolation.apparmor import load_profile, with_t
 from veil.host.runtime.containerd.isolation.groups import ContainerGroups
 from veil.host.runtime.containerd.isolation.limits import files_limit, limit_cpu
 from veil.host.runtime.containerd.isolation.user_namespace import (
-    check_outside,
     clear,
     root_outside,
     stage_mounts,
@@ -51,7 +52,7 @@ from veil.host.runtime.containerd.isolation.user_namespace import (
     with_user_namespace,
 )
 from veil.host.runtime.containerd.isolation.user_namespace_trial import remember, why_not
-from veil.host.runtime.containerd.isolation.views import Views, needs_covers, without_listener
+from veil.host.runtime.containerd.isolation.views import Views, needs_covers
 from veil.host.runtime.containerd.launches import Launches
 from veil.host.runtime.containerd.memory_kills import has_memory_kills
 from veil.host.runtime.containerd.records import (

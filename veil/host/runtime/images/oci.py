@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.model.wire.released.sentences import NO_SUCH_PLATFORM
+from veil.model.released.sentences import NO_SUCH_PLATFORM
 
 MAX_MANIFEST_BYTES = 4 << 20
 MAX_CONFIG_BYTES = 4 << 20

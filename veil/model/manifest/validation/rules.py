@@ -34,9 +34,9 @@ from veil.model.manifest.validation.pod_security import template_in
 from veil.model.manifest.values import gpus
 from veil.model.manifest.values.container_resources import parse_figure, reservation_of
 from veil.model.manifest.values.located import Path
+from veil.model.released.envelope import STEERING_LABELS
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import BODY_MAX_BYTES, Body
-from veil.model.wire.released.envelope import STEERING_LABELS
 
 TEMPLATE_MAX_BYTES = BODY_MAX_BYTES - 2048
 """How large a template may be, so that it fits a sealed part with its padding.

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from veil.base.identity import DiskKey, Identity
 from veil.errors import StorageUnavailable
+from veil.model.released.sealed_columns import seal_columns
 from veil.model.store.database import open_durable, transaction
 from veil.model.store.journal.asked import QuestionCounts
 from veil.model.store.journal.bindings import Bindings
@@ -26,7 +27,6 @@ from veil.model.store.journal.single_runs import SingleRunProofs
 from veil.model.store.journal.tasks import HostedTasks, TaskObjects
 from veil.model.store.journal.usage import UsageMeters
 from veil.model.store.journal.usage_peaks import UsagePeaks
-from veil.model.store.sealed_columns import seal_columns
 
 
 class Journal:

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from veil.base.types import ReplicaKey
+from veil.model.released.sentences import IN_QUEUE
 from veil.model.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
-from veil.model.wire.released.sentences import IN_QUEUE
 from veil.model.wire.site_rules import SiteRule
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.backlog import BacklogEntry

@@ -14,12 +14,12 @@ from veil.cluster.chain.ports import (
     NodeStatus,
 )
 from veil.errors import VeilError
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.projection import Projection
 from veil.model.store.tables import TABLES
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import KINDS, Envelope, encode_envelope, object_id
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 
 WORKLOAD = KINDS["Workload"]

@@ -29,6 +29,7 @@ from veil.cluster.chain.ports import (
     RegistryHead,
 )
 from veil.cluster.chain.records import Right, role_id
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.projection import Projection
 from veil.model.store.rows import ImagesRow, NamespaceRow
 from veil.model.store.terms import TERM_BLOCKS
@@ -38,7 +39,6 @@ from veil.model.wire.nodes import NodeInfo, labels_digest, prove_possession
 from veil.model.wire.objects import object_id
 from veil.model.wire.offers import HOSTNAME_LABEL
 from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy, write_policy
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.node.view import NodeView
 from veil.secrecy.placement.rules.ranking import Ranking

@@ -13,9 +13,9 @@ from veil.features.backups.node.leftovers import LEFT_S
 from veil.features.backups.node.supervision import COPIES_AT_ONCE
 from veil.features.backups.restic.repositories import claim_password
 from veil.model.manifest.kubernetes.volume_claims import KIND
+from veil.model.released.sentences import CANNOT_RESTORE
 from veil.model.store.backups.records import backed_claims
 from veil.model.wire.codec import encode
-from veil.model.wire.released.sentences import CANNOT_RESTORE
 from veil.secrecy.objects.claims.views import to_kubernetes
 
 pytestmark = pytest.mark.looptime

@@ -8,10 +8,10 @@ from tests.unit.secrecy.placement.simulator import cluster as simulated_cluster
 from tests.unit.secrecy.placement.simulator.cluster import ADMIN, Cluster
 from veil.base.types import Generation
 from veil.cluster.chain.records import ASK_FREELY
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import NodeInfo
 from veil.model.wire.objects import KINDS, Envelope, encode_envelope, object_id
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.node.view import NodeView
 from veil.secrecy.placement import reasons

@@ -26,6 +26,7 @@ from veil.base.identity import Identity
 from veil.base.types import Address, Figures, ReplicaKey
 from veil.cluster.chain.events.projector import follow
 from veil.cluster.mesh.ports import PeerState
+from veil.model.released.node_info import NodeInfoV3
 from veil.model.store.journal import Journal
 from veil.model.store.pads import PadFiles
 from veil.model.store.projection import Projection
@@ -34,7 +35,6 @@ from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import NodeInfo, prove_possession
 from veil.model.wire.objects import DemandEnvelope, Envelope, demand_id, encode_envelope
 from veil.model.wire.policy import ClusterPolicy
-from veil.model.wire.released.node_info import NodeInfoV3
 from veil.model.wire.signed import sign
 from veil.model.wire.steering import Steering
 from veil.node.epochs.facts import sealing_keys

@@ -7,11 +7,11 @@ import pytest
 from tests.unit.secrecy.placement.simulator.doubles import Reports, use_cheap_signatures
 from tests.unit.secrecy.placement.simulator.nodes import NODE, NoFaults, seeds
 from tests.unit.secrecy.placement.simulator.world import World
+from veil.model.released.sentences import IN_QUEUE
 from veil.model.wire.codec import encode
 from veil.model.wire.compatibility import ENDORSEMENTS
 from veil.model.wire.peers.status import StatusDetails, StatusRecord
 from veil.model.wire.placement.rounds import InstanceStatus, PendingReason
-from veil.model.wire.released.sentences import IN_QUEUE
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.effects import SendStatus, Show
 from veil.secrecy.placement.rules.ranking import shard_of

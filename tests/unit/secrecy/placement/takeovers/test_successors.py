@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.secrecy.placement.simulator.nodes import NODE, SMALL
 from tests.unit.secrecy.placement.takeovers.succession import HOME, ROOMY, SuccessionWorld
+from veil.model.released.sentences import IN_QUEUE
 from veil.model.rollout.strategy import Strategy, StrategyType
 from veil.model.wire import compatibility
 from veil.model.wire.placement.admission import RoundAdmission
@@ -13,7 +14,6 @@ from veil.model.wire.placement.next_run import LABEL_NEXT_RUN, PLACE_KEPT_MAX_S
 from veil.model.wire.placement.rounds import ContentKeyShare, Decline
 from veil.model.wire.placement.takeovers import OfferedPlaces, PoolWanted, Takeover
 from veil.model.wire.placement.waiting import TryAgain
-from veil.model.wire.released.sentences import IN_QUEUE
 from veil.secrecy.placement.log.takeovers import POOL_MAX_S
 from veil.secrecy.placement.rules import ranking
 

@@ -11,8 +11,6 @@ that they have inside. What a container writes to its own root has the ids of th
 import json
 import os
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -58,7 +56,7 @@ def suits(spec: ContainerSpec, user: User) -> bool:
         return False
     if spec.network == "none":
         return True
-    if not _has_owner(Path(spec.network)):
+    if not has_owner(Path(spec.network)):
         return False
     highest = max(user.uid, user.gid, *user.additional_gids)
     if spec.guest or user.uid == 0 or highest < LOW_IDS:
@@ -66,44 +64,8 @@ def suits(spec: ContainerSpec, user: User) -> bool:
     return highest <= _last_id(_ranges_in(spec.network))  # the owner's Pod of release 0.9.0 goes on as it began
 
 
-def check_outside(specs: Sequence[Mapping[str, Any]]) -> None:
-    """Refuses a guest that has the machine's users by its tenant's choice, as 0.9.0 allowed. Blocks. Raises ContainerFailed.
-
-    The first specification is the guest's, and each container joins the processes of the next.
-    """
-    network = _namespace_paths(specs[-1]).get("network")
-    if network is None or (network and not _has_owner(Path(network))):
-        return
-    outside = list(takewhile(lambda spec: not root_outside(spec), specs))
-    if any(map(_has_grant, outside)):
-        return
-    user = specs[-1]["process"]["user"]
-    has_high_id = user["uid"] != 0 and max(user["uid"], user["gid"], *user["additionalGids"]) >= LOW_IDS
-    if has_high_id or len(outside) < len(specs):  # otherwise the machine had no user namespaces when the last one was made
-        raise ContainerFailed(
-            "it would have the machine's own users, because a container of this Pod was made outside the user namespace",
-            hint=f"delete the Pod: a new one has all IDs up to {IDS - 1}",
-        )
-
-
-def _namespace_paths(spec: Mapping[str, Any]) -> dict[str, str]:
-    return {namespace["type"]: namespace.get("path", "") for namespace in spec["linux"]["namespaces"]}
-
-
-def _has_grant(spec: Mapping[str, Any]) -> bool:
-    """True if a container has the machine's processes or shared memory, or a file system that cannot map ids."""
-    if not {"pid", "ipc"} <= _namespace_paths(spec).keys():
-        return True
-    for entry in spec["mounts"]:
-        if entry["type"] != "bind" or is_own(entry) or entry["destination"] == TERMINATION_LOG:
-            continue
-        with suppress(OSError):  # a source that cannot be tried grants nothing
-            if not can_map(Path(entry["source"])):
-                return True
-    return False
-
-
-def _has_owner(network: Path) -> bool:
+def has_owner(network: Path) -> bool:
+    """True if a user namespace other than the machine's owns the network namespace, or if that cannot be found out."""
     try:
         owner = owner_of(network)
     except OSError:

@@ -27,7 +27,7 @@ from veil.host.runtime.containerd.isolation.groups import ContainerGroups
 from veil.host.runtime.containerd.isolation.guest_files import write
 from veil.host.runtime.containerd.isolation.guest_view import GuestView
 from veil.host.runtime.containerd.isolation.proc_files import OPTIONS, PLACES, Load, Memory, is_own, processors
-from veil.host.runtime.containerd.isolation.seccomp import default_profile, guest_profile
+from veil.host.runtime.containerd.isolation.seccomp import guest_profile
 from veil.host.runtime.containerd.spec import NAME_FILES
 from veil.host.runtime.machine.cgroups import roots
 from veil.host.runtime.machine.mounts import bind_read_only, make_private, mount, unmount
@@ -237,14 +237,6 @@ def _home_of(socket: Path, namespace: str) -> Path:
 def needs_covers(spec: Mapping[str, Any]) -> bool:
     """True if a container of this specification must not start before :meth:`Views.cover`."""
     return _COVERED in spec.get("annotations", {})
-
-
-def without_listener(spec: dict[str, Any]) -> dict[str, Any]:
-    """Returns a specification by which runc traps no call. Those that 0.9.0 wrote ask it for a listener."""
-    if "listenerPath" not in spec["linux"].get("seccomp", {}):
-        return spec
-    profile = guest_profile() if needs_covers(spec) else default_profile()
-    return {**spec, "linux": {**spec["linux"], "seccomp": profile}}
 
 
 def _count_in(directory: Path) -> int:

@@ -11,12 +11,12 @@ import pytest
 from tests.doubles.disk_key import DISK_KEY
 from veil.base.identity import DiskKey, Identity
 from veil.errors import ConfigInvalid
+from veil.model.released.sealed_columns import seal_columns
 from veil.model.store.database import open_cache, open_durable
 from veil.model.store.journal import Binding, Journal
 from veil.model.store.journal.schema import MIGRATIONS
 from veil.model.store.objects import ObjectStore
 from veil.model.store.schema import STORE_SCHEMA, STORE_VERSION
-from veil.model.store.sealed_columns import seal_columns
 
 CANARY = "okapi-canary"
 OBJECT = {"kind": "Secret", "metadata": {"namespace": "team", "name": "db"}, "spec": {"password": CANARY * 1000}}
