@@ -50,8 +50,8 @@ from veil.node.epochs.facts import epoch_facts
 from veil.node.free_room.exposure import Exposure
 from veil.node.peers.auditing import Auditing
 from veil.secrecy.objects.agreed import key_epoch
-from veil.secrecy.objects.claims.of_replicas import lacking_claims
 from veil.secrecy.placement.audit import CheckState, Evidence, Report, Result
+from veil.secrecy.released.directories import adopting_claims
 
 NOW = "2026-01-01T00:00:00Z"
 STATUSES = (
@@ -97,7 +97,7 @@ async def _served(directory: Path) -> Entries:
         node.store.put({**a_gitsource(), "status": GITSOURCE_STATUS})
         node.store.put(_ended_job())
         node.store.put(_everywhere())
-        for claim in lacking_claims(node.store.put(_numbered()), node.store):
+        for claim in adopting_claims(node.store.put(_numbered()), node.store):
             stored = node.store.put({**claim, "metadata": claim["metadata"] | {"uid": str(UUID(int=5)), "generation": 1}})
         node.writer.undelete = AsyncMock(return_value=stored)
         cron = {"schedule": "0 3 * * *", "workload": {"spec": _ended_job()["spec"]}}

@@ -34,10 +34,11 @@ from veil.model.wire.objects import KINDS
 from veil.model.wire.steering import APART, is_at
 from veil.node.instances.holders import Holders
 from veil.node.records.batch import reconcile_each
-from veil.secrecy.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed_directories
+from veil.secrecy.objects.claims.of_replicas import lacking_claims, outdated_claims
 from veil.secrecy.objects.claims.uses import claims_by_replica, instances_of, running_place
 from veil.secrecy.objects.claims.views import blocking_claim
 from veil.secrecy.objects.claims.writer import ClaimWriter
+from veil.secrecy.released.directories import adopting_claims, unclaimed_directories
 
 
 class ClaimPlaces:
@@ -67,9 +68,10 @@ class ClaimPlaces:
         """Reconciles all workloads with data, and their claims. Each step reads what the one before has written."""
         write = self._writer.write
         store = self._store
-        await reconcile_each(
-            [claim for workload in self._workloads() for claim in lacking_claims(workload, store)], write, for_what="the claim"
-        )
+        new_claims = []
+        for workload in self._workloads():
+            new_claims += lacking_claims(workload, store) + adopting_claims(workload, store)
+        await reconcile_each(new_claims, write, for_what="the claim")
         await reconcile_each(self._bind_claims(self._workloads()), write, for_what="which node it is on")
         await reconcile_each(
             [claim for workload in self._workloads() for claim in outdated_claims(workload, store)],

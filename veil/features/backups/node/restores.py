@@ -23,13 +23,12 @@ from veil.features.backups.node.ledger import BackupLedger, error_text
 from veil.features.backups.node.orders import BackupOrders
 from veil.model.manifest.claims import as_own, claims_of, is_terminating, place_of_claim
 from veil.model.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.model.manifest.steering import goes_by_claims
 from veil.model.store.backups.records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
 from veil.model.wire.codec import sha256
 from veil.model.wire.steering import same_place
 from veil.node.ports.store import FeatureStore
-from veil.secrecy.objects.claims.of_replicas import lacking_claims
 from veil.secrecy.objects.claims.uses import instances_using, running_place
+from veil.secrecy.released.directories import adopting_claims
 
 log = logging.getLogger(__name__)
 
@@ -171,7 +170,7 @@ class Restores:
     def _awaits_claims(self, claim: BackedClaim) -> bool:
         """True while a StatefulSet that a release before 0.8.0 stored gets its claims: the order may name one that it lacks."""
         owners = (workload for workload in self._store.list("Workload", claim.namespace) if as_own(workload, claim.name))
-        return any(not goes_by_claims(workload) and lacking_claims(workload, self._store) for workload in owners)
+        return any(adopting_claims(workload, self._store) for workload in owners)
 
     async def _record(self, claim: BackedClaim, before: RestoreOrder, after: RestoreOrder) -> None:
         def advance(state: BackupState) -> BackupState:

@@ -1,29 +1,20 @@
-"""Makes the PersistentVolumeClaims of a StatefulSet's replicas, and keeps them in step with its claim templates. Pure.
-
-A StatefulSet that a release before 0.8.0 stored has directories and no claims. It gets a claim for each directory, and then
-finds its data through them ("goes by its claims"). No file is touched, so a node that is away, or is killed between two of these
-writes, loses nothing.
-"""
+"""Makes the PersistentVolumeClaims of a StatefulSet's replicas, and keeps them in step with its claim templates. Pure."""
 
 from collections.abc import Mapping
 from uuid import UUID
 
 from veil.base.types import LABEL_WORKLOAD, Obj
 from veil.model.kube_rules.quantity import parse_bytes
-from veil.model.manifest.claims import STARTS_EMPTY, address_of, is_made, is_terminating, own_address, own_volumes, place_of_claim
+from veil.model.manifest.claims import STARTS_EMPTY, address_of, is_made, is_terminating, own_address, own_volumes
 from veil.model.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
 from veil.model.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.model.manifest.schemas import API_VERSION
 from veil.model.manifest.steering import (
     ENDS_WITH,
     ORIGIN,
-    PLACES,
-    RESTORING,
     goes_by_claims,
     origin_of,
     origin_text,
-    places_of,
-    restoring_of,
 )
 from veil.model.store.readers import ObjectReader
 from veil.model.wire.claims import ClaimAddress, address_at
@@ -53,28 +44,14 @@ def new_claim(workload: Obj, address: ClaimAddress, store: ObjectReader) -> Obj:
 
 
 def lacking_claims(workload: Obj, store: ObjectReader) -> list[Obj]:
-    """Returns the claims to write for the replicas that have a node. An empty claim of the same name adopts the directory."""
+    """Returns the claims to write for the replicas that have a node, if the StatefulSet goes by its claims."""
+    if not goes_by_claims(workload):
+        return []
     to_write = []
-    for address, place in _directories(workload, store).items():
-        live = store.find(KIND, address.namespace, address.claim)
-        if goes_by_claims(workload):
-            to_write += [new_claim(workload, address, store)] if live is None else []
-        elif live is None or not (
-            place_of_claim(live) or address_of(live) == address or is_terminating(live) or not live["spec"]
-        ):
-            restoring = {RESTORING: [0]} if address.replica in restoring_of(workload) else {}
-            claim = live or new_claim(workload, address, store)
-            to_write.append(
-                {**claim, "status": {**claim["status"], ORIGIN: origin_text(address.origin), PLACES: [place], **restoring}}
-            )
+    for address in directories_at(workload, running_places(workload, store)):
+        if store.find(KIND, address.namespace, address.claim) is None:
+            to_write.append(new_claim(workload, address, store))
     return to_write
-
-
-def unclaimed_directories(workload: Obj, store: ObjectReader) -> list[str]:
-    """Returns the names of the directories that would end with a StatefulSet, because no claim names them yet."""
-    directories = () if goes_by_claims(workload) else _directories(workload, store)
-    claims = {address: store.find(KIND, address.namespace, address.claim) for address in directories}
-    return [address.claim for address, claim in claims.items() if claim is None or address_of(claim) != address]
 
 
 def outdated_claims(workload: Obj, store: ObjectReader) -> list[Obj]:
@@ -110,14 +87,17 @@ def spared_claims(live: Obj, spec: Obj, store: ObjectReader) -> list[Obj]:
     return spared
 
 
-def _directories(workload: Obj, store: ObjectReader) -> Mapping[ClaimAddress, str]:
-    """Returns the place of each directory that a replica has, or is about to get."""
-    places = {} if goes_by_claims(workload) else dict.fromkeys(restoring_of(workload), "")
+def running_places(workload: Obj, store: ObjectReader) -> dict[int, str]:
+    """Returns the place of each wanted replica that has a node."""
+    places = {}
     for instance in instances_of(workload, store):
         if instance["spec"]["replica"] < workload["spec"]["replicas"] and (place := running_place(instance)):
             places[instance["spec"]["replica"]] = place
-    if not goes_by_claims(workload):
-        places |= {replica: place for replica, place in enumerate(places_of(workload)) if place}
+    return places
+
+
+def directories_at(workload: Obj, places: Mapping[int, str]) -> dict[ClaimAddress, str]:
+    """Returns the place of each directory of the replicas in ``places``."""
     return {
         own_address(workload, volume, replica): places[replica] for replica in sorted(places) for volume in own_volumes(workload)
     }

@@ -34,11 +34,12 @@ from veil.model.wire.presence import knows
 from veil.model.wire.steering import APART, Places, place_of
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims import views
-from veil.secrecy.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed_directories
+from veil.secrecy.objects.claims.of_replicas import spared_claims
 from veil.secrecy.objects.claims.undeleting import Undeleting
 from veil.secrecy.objects.claims.uses import instances_using, places_for, running_place, workloads_using
 from veil.secrecy.objects.contents import Contents
 from veil.secrecy.objects.writer import ChainWriter
+from veil.secrecy.released.directories import adopting_claims, unclaimed_directories
 
 _SINCE = compatibility.CLAIM_OBJECTS.version
 
@@ -220,7 +221,7 @@ class ClaimWriter:
             if not own_volumes(workload) and not self._has_claims(workload):
                 hint = f"ask a home node that runs {_SINCE} or later"
                 raise Conflict(f"{name} may have data that no claim names yet, so nothing was deleted", hint=hint)
-            await asyncio.gather(*map(self.write, lacking_claims(workload, self._store)))
+            await asyncio.gather(*map(self.write, adopting_claims(workload, self._store)))
         if names := unclaimed_directories(workload, self._store):
             raise Conflict(
                 f"{name} has its own data under the name {names[0]}, and another claim has that name, so nothing was deleted",

@@ -34,8 +34,8 @@ from veil.model.wire.claims import ClaimAddress, ListedCopy
 from veil.model.wire.steering import is_at, place_of
 from veil.node.ports.store import FeatureStore
 from veil.secrecy.objects.canonical import Admitted
-from veil.secrecy.objects.claims.of_replicas import lacking_claims
 from veil.secrecy.placement.holder import DataHolder
+from veil.secrecy.released.directories import adopting_claims
 
 OLD_IDENTITY = Identity.generate()
 HOME, OLD, NEW = Identity.generate().peer_id, OLD_IDENTITY.peer_id, Identity.generate().peer_id
@@ -189,7 +189,7 @@ class BackupHome:
 
     async def adopt(self, db: Obj, count: int | None = None) -> None:
         """Gives a StatefulSet the claims that it lacks, or the first of them."""
-        for claim in lacking_claims(db, self.store)[:count]:
+        for claim in adopting_claims(db, self.store)[:count]:
             await self.apply(Admitted.of(claim), None)
 
     def bind(self, name: str, peer: PeerId) -> None:
