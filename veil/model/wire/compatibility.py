@@ -1,8 +1,8 @@
 """Lists each feature that older nodes lack, with the first release that has it.
 
 Code checks a feature by its name. It checks the cluster's least version (:func:`veil.model.wire.policy.least_version_in`) where
-all nodes have to agree, and one member's release (:func:`veil.model.wire.presence.knows`) where only that member has to take
-part.
+all nodes have to agree. Every running peer has the features up to OLDEST_PEER. So code checks one member's release
+(:func:`veil.model.wire.presence.knows`) only for later ones, or where a member that is off must not count as updated.
 """
 
 import re

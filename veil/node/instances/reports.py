@@ -108,7 +108,7 @@ class InstanceReports:
             store, self.holders, self.ended_claims, clock, is_home=is_home, lease_s=settings.lease_s
         )
         self._details: dict[ReplicaKey, StatusDetails] = {}
-        """The details that came with each last status. Nodes of 0.8.0 send none, and are asked for them."""
+        """The details that came with each last status. A signed renewal has none, so its sender is asked for them."""
         self._failure_details: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's error text, which serves as its message on nodes that may read it."""
         self._status_inputs: dict[tuple[str, str], list[str]] = {}

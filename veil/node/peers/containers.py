@@ -1,4 +1,4 @@
-"""Exchanges container statuses with nodes of 0.8.0. Later releases send them in the status record."""
+"""Exchanges the container statuses that a signed renewal lacks (:mod:`veil.secrecy.placement.status.signed_renewals`)."""
 
 import asyncio
 import logging
@@ -82,7 +82,7 @@ class MeshContainers:
         question = encode(ContainersQuestion(replicas=tuple(keys)))
         try:
             return decode(await self._mesh.request(peer, CONTAINERS, question, deadline_s=DEADLINE_S), ContainersAnswer).replicas
-        except VeilError as error:  # a node before 0.8.0 never answers
+        except VeilError as error:
             log.debug("%s does not report its containers: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 

@@ -1,4 +1,4 @@
-"""Exchanges failure details with nodes before 0.9.0. Later releases send them in the status record.
+"""Exchanges the failure details that a signed renewal lacks (:mod:`veil.secrecy.placement.status.signed_renewals`).
 
 A status itself omits the error texts ("words") of the runtime and of the image registry.
 """
