@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";
-import { nothing, take } from "../../../veil/api/console/static/changes.js";
-import { addText, endText, forget, LINES_MAX, noLines } from "../../../veil/api/console/static/lines.js";
-import { checksOf, PARTIES, sealsMarks, STEPS, withInstances } from "../../../veil/api/console/static/steps.js";
-import { allowedAfter, differences, says } from "../../../veil/api/console/static/policy_words.js";
-import { tokenFor, tokensIn } from "../../../veil/api/console/static/tokens.js";
-import { ofClaims, ofNodes, ofWorkloads } from "../../../veil/api/console/static/troubles.js";
-import { age, fares, labelsOf, ownNode, reasons, shortImage, subjectOf, tally, together, used, visibly } from "../../../veil/api/console/static/words.js";
+import { nothing, take } from "../../../../veil/api/console/static/changes.js";
+import { addText, endText, forget, LINES_MAX, noLines } from "../../../../veil/api/console/static/lines.js";
+import { checksOf, PARTIES, sealsMarks, STEPS, withInstances } from "../../../../veil/api/console/static/steps.js";
+import { allowedAfter, differences, says } from "../../../../veil/api/console/static/policy_words.js";
+import { tokenFor, tokensIn } from "../../../../veil/api/console/static/tokens.js";
+import { ofClaims, ofNodes, ofWorkloads } from "../../../../veil/api/console/static/troubles.js";
+import { age, fares, labelsOf, ownNode, reasons, shortImage, subjectOf, tally, together, used, visibly } from "../../../../veil/api/console/static/words.js";
 
 const object = (name, more = {}) => ({ metadata: { name, namespace: "default" }, ...more });
 const told = (state, ...lines) => lines.reduce((before, [type, name, more]) => take(before, { type, object: object(name, more) }), state);
