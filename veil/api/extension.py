@@ -15,6 +15,9 @@ from veil.api.ports import ObjectWriter
 from veil.base.types import Obj
 from veil.errors import InvalidInput
 
+SECRET_KINDS = frozenset({"Secret", "GitSource"})
+"""Objects of these kinds hold secrets, so neither a feature's :class:`WriteHooks` nor its writer gets one."""
+
 Query = Mapping[str, str]
 
 OwnManagers = Mapping[str, Callable[[Obj, Obj], Obj]]
@@ -40,7 +43,7 @@ class ObjectRoute:
 
 
 class WriteHooks:
-    """Takes part in the writes of all kinds. A subclass defines only what it needs. ``live`` is None for a new object."""
+    """Takes part in all writes but those of SECRET_KINDS. A subclass defines what it needs. ``live`` is None for a new object."""
 
     def spec_fields(self, kind: Kind, new: Obj, live: Obj | None) -> Obj:
         """Returns the fields to put into the spec of ``new``, which no schema has checked yet."""

@@ -115,7 +115,7 @@ def _pod_rule_terms(context: WriteContext, write: Write) -> dict[str, bool]:
 
 def _with_assigned_fields(context: WriteContext, write: Write, new: Obj) -> Obj:
     """Returns ``new`` with the fields of its spec that features fill in, and a Service with its node ports."""
-    for hooks in context.hooks:
+    for hooks in context.hooks_for(write.kind):
         if fields := hooks.spec_fields(write.kind, new, write.live):
             new = {**new, "spec": {**new["spec"], **fields}}
     if write.kind.stored == "Service":

@@ -40,7 +40,7 @@ def validated(context: WriteContext, write: Write, new: Obj, sent: Obj) -> tuple
     warnings += check_crowding(new, live, _written_at(kind, write.options))
     namespace = store.find("Namespace", "", new["metadata"].get("namespace", ""))
     warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, namespace, partial(store.list, "Node")))
-    for hooks in context.hooks:
+    for hooks in context.hooks_for(kind):
         hooks.warn_of_change(kind, sent, new, live)
     if kind.stored in ("ConfigMap", "Secret") and live is not None and live["spec"] != new["spec"]:
         warnings += tuple(unreached_by(new, store))

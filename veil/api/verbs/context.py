@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from veil.api.access.role_writes import RoleWrites
-from veil.api.extension import OwnManagers, WriteHooks
+from veil.api.extension import SECRET_KINDS, OwnManagers, WriteHooks
 from veil.api.kinds import Kind
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.targets import Options
@@ -25,6 +25,10 @@ class WriteContext:
     managers: OwnManagers
     clock: Clock
     random: Random
+
+    def hooks_for(self, kind: Kind) -> Sequence[WriteHooks]:
+        """Returns the features' hooks; none for a kind that holds secrets."""
+        return () if kind.stored in SECRET_KINDS else self.hooks
 
     def now(self) -> str:
         return rfc3339(self.clock.now_s())

@@ -81,7 +81,7 @@ async def _apply(context: WriteContext, caller: Caller, target: RequestTarget, c
     if options.compares:
         new["metadata"]["resourceVersion"] = applied["metadata"]["resourceVersion"]
     written = await replace_live(context, caller, target, live, new, options, applies=True)
-    for hooks in context.hooks:
+    for hooks in context.hooks_for(kind):
         hooks.warn_of_apply(kind, applied, live)
     return written
 

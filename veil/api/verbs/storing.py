@@ -24,7 +24,7 @@ async def anchor(context: WriteContext, write: Write, checked: CheckedObject) ->
     kind = write.kind
     live = write.live
     store = context.store
-    for hooks in context.hooks:
+    for hooks in context.hooks_for(kind):
         hooks.before_write(checked.object, live)
     unmade = claims.unmade(checked.object, store) if checked.admitted is not None and kind.stored == "Workload" else []
     new = await _write_to_chain(context, write, checked)
@@ -32,7 +32,7 @@ async def anchor(context: WriteContext, write: Write, checked: CheckedObject) ->
     key = _key(kind, new)
     in_store = store.find(*key)
     warnings: Warnings = ()
-    for hooks in context.hooks:
+    for hooks in context.hooks_for(kind):
         warnings += await retry_if_overtaken(partial(hooks.after_write, new, live))
     if store.find(*key) != in_store:  # the reader shows each generation once: an older one would stay for good
         new = merged(new, new, live, store)

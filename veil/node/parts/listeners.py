@@ -1,7 +1,7 @@
 """These parts let people and programs in: the API and the console."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from veil.api.server import ApiServer
@@ -16,6 +16,7 @@ from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
 from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.ports.api_writer import SecretsApart
 from veil.node.ports.capability import Capability
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
@@ -61,6 +62,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
     )
     for capability in capabilities:
         sources = capability.extend_api(sources).extended_by(capability.api())
+    sources = replace(sources, writer=SecretsApart(writers.claims, sources.writer))
     api = ApiServer(sources, state.access_log)
     console = ConsoleListener(
         settings,

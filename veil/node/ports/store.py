@@ -9,14 +9,13 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import AbstractContextManager
 from typing import Protocol
 
+from veil.api.extension import SECRET_KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.base.types import Obj
 from veil.model.manifest.validation.credentials import masked
 from veil.model.store.groups import GroupOf, Groups
 from veil.model.store.objects import ObjectStore, WatchEvent
 from veil.secrecy.objects.canonical import Admitted
-
-SECRET_KINDS = frozenset({"Secret", "GitSource"})
 
 _PUBLIC_FIELDS = ("type", "immutable")
 """A feature sees only these fields of a Secret's spec."""

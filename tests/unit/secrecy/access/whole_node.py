@@ -274,7 +274,9 @@ async def whole_node(
     settings = NodeSettings(
         directory=directory, name="here", rpc_urls=("http://chain.invalid",), contract=NOBODY, runtime="process"
     )
-    local = make_local_resources(dataclasses.replace(settings, **other_settings))
+    settings = dataclasses.replace(settings, **other_settings)
+    features = features_for(settings)
+    local = make_local_resources(settings, features.open_runtime)
     local.chain.cluster = world.chain.cluster
     local.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
     here = Binding(
@@ -295,7 +297,7 @@ async def whole_node(
         patch.object(listeners, "_pids", lambda *_: {}),
         patch.object(PlacementService, "_run_ticks", AsyncMock()),
     ):
-        node = make_parts(local, features_for(local.settings))
+        node = make_parts(local, features)
         sessions = _Sessions()
         for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]
