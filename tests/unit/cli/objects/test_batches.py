@@ -332,7 +332,13 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     assert NOT_FOR_APPLY & set(loaded) == set()
     packages = {tuple(name.split(".")[1:3]) for name in loaded if name.count(".") > 2 and name.startswith("veil.")}
     assert {part for part, _ in packages} == {"cli", "client", "model", "base"}
-    assert {room for part, room in packages if part in ("model", "base")} == {"kube_rules", "manifest", "output", "wire"}
+    assert {room for part, room in packages if part in ("model", "base")} == {
+        "kube_rules",
+        "manifest",
+        "output",
+        "released",
+        "wire",
+    }
 
 
 async def test_a_refused_second_try_leaves_the_first_one_unknown(
