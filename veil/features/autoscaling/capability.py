@@ -10,7 +10,7 @@ from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, Aut
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
 from veil.node.ports.common import FeaturePorts
-from veil.node.ports.granted import InstanceUse
+from veil.node.ports.granted import MeasuredUse
 
 
 class AutoscalingCapability(Capability):
@@ -28,7 +28,7 @@ class AutoscalingCapability(Capability):
             clock=clock,
         )
         self._autoscalers = Autoscalers(
-            node.store, node.view, clock, statuses=self._statuses, use=node.granted(InstanceUse).source, apply=node.writer.apply
+            node.store, node.view, clock, statuses=self._statuses, use=node.granted(MeasuredUse).source, apply=node.writer.apply
         )
         self._api = autoscaling_api(node.store)
 

@@ -12,7 +12,7 @@ from veil.model.wire.codec import decode
 from veil.model.wire.objects import Resources
 from veil.node.guests import UNKNOWN
 from veil.node.ports.common import FeaturePorts
-from veil.node.ports.granted import HeldReplica, HeldRoom, UsageTables
+from veil.node.ports.granted import HeldRoom, ReplicaRoom, UsageTables
 
 WRITE_MS = 30 * SECOND_MS
 """How often a steady load is written, and so how much of it a power cut can lose."""
@@ -81,7 +81,7 @@ class LentHours:
             if held[key].state == "bound" and (meter := self._meter_of(key)):
                 self._staying[key] = _Stay(meter, _size_of(held[key]), self._now_ms())
 
-    def _holds_room(self, replica: HeldReplica) -> bool:
+    def _holds_room(self, replica: ReplicaRoom) -> bool:
         """True if the replica counts: from the agent's first status until it ends, but not while its node may not run it."""
         status = self._room.status_of(replica.key)
         if replica.state == "reserved" or status is None or status.phase in ("Succeeded", "Failed"):
@@ -117,7 +117,7 @@ class LentHours:
         self._inherited.clear()
         return True
 
-    def _last_run_ms(self, replica: HeldReplica) -> tuple[int, int]:
+    def _last_run_ms(self, replica: ReplicaRoom) -> tuple[int, int]:
         """Returns when the replica has run for certain. A failure may be a power cut's, whose time is unknown."""
         status = self._room.status_of(replica.key)
         if status is not None and self._holds_room(replica):
@@ -128,7 +128,7 @@ class LentHours:
         return min(end.started_s for end in ends) * SECOND_MS, max(end.finished_s for end in ends) * SECOND_MS
 
 
-def _size_of(replica: HeldReplica) -> Amounts:
+def _size_of(replica: ReplicaRoom) -> Amounts:
     return Amounts.of(decode(replica.resources, Resources).total())
 
 

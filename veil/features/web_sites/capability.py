@@ -3,7 +3,7 @@
 from functools import partial
 
 from veil.features.web_sites.node.certificates import PERIOD_S as CERTIFICATES_S
-from veil.features.web_sites.node.certificates import SiteCertificates
+from veil.features.web_sites.node.certificates import AcmeIssuer, SiteCertificates
 from veil.features.web_sites.node.certified import pem_in
 from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
 from veil.host.services.state import Site
@@ -11,7 +11,7 @@ from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
 from veil.node.ports.common import FeaturePorts
-from veil.node.ports.granted import SecretsByName, SecretWrites, SitePorts
+from veil.node.ports.granted import SecretsByName, SecretWrites, SiteEntrance
 
 SITES_S = 5.0
 """How soon an Ingress shows what the proxy reports. The loop has to poll, because such a report wakes nothing."""
@@ -29,8 +29,8 @@ class SitesCapability(Capability):
         settings = node.settings
         clock = node.clock
         self._node = node
-        self._site_ports = node.granted(SitePorts)
-        self._carrier = self._site_ports.carrier
+        self._site_entrance = node.granted(SiteEntrance)
+        self._carrier = self._site_entrance.carrier
         find_secret = node.granted(SecretsByName).find
         self._certificates = SiteCertificates(
             store=node.store,
@@ -39,14 +39,13 @@ class SitesCapability(Capability):
             acts=self._certifies,
             sites=self._sites,
             clock=clock,
-            directory=settings.acme_directory,
-            authorities=str(settings.acme_authorities or ""),
+            issuer=AcmeIssuer(settings.acme_directory, str(settings.acme_authorities or "")),
         )
         host = SiteHost(
             peer=node.peer,
             name=settings.name,
             ports=settings.site_ports,
-            addresses=self._site_ports.addresses,
+            addresses=self._site_entrance.addresses,
             certificate=partial(pem_in, settings.site_certificate),
         )
         self._directory = SiteDirectory(
@@ -76,7 +75,7 @@ class SitesCapability(Capability):
             await self._directory.sync()
         finally:
             if self._sites() != before:
-                self._site_ports.on_change()
+                self._site_entrance.on_change()
 
     def _sites(self) -> tuple[Site, ...]:
         return self._carrier.sites if self._carrier is not None else ()

@@ -39,8 +39,8 @@ def _git_sources(core: CoreParts) -> granted.GitSources:
     return granted.GitSources(store=FeatureStore(core.state.store, hidden={"Secret"}), api_socket=core.local.endpoint.socket)
 
 
-def _instance_use(core: CoreParts) -> granted.InstanceUse:
-    return granted.InstanceUse(source=narrowed(core.protocols.use, UseSource))
+def _measured_use(core: CoreParts) -> granted.MeasuredUse:
+    return granted.MeasuredUse(source=narrowed(core.protocols.use, UseSource))
 
 
 def _sealed_resources(core: CoreParts) -> granted.SealedResources:
@@ -63,9 +63,9 @@ def _claim_data(core: CoreParts) -> granted.ClaimData:
     )
 
 
-def _site_ports(core: CoreParts) -> granted.SitePorts:
+def _site_entrance(core: CoreParts) -> granted.SiteEntrance:
     carrier = core.replicas.hosting.services
-    return granted.SitePorts(
+    return granted.SiteEntrance(
         carrier=narrowed(carrier, granted.SiteCarrier) if carrier is not None else None,
         addresses=partial(core.routing.reachability.published_hosts, core.local.identity.peer_id),
         on_change=partial(core.forward.wake, Duty.SERVICES),
@@ -105,7 +105,7 @@ def _held_room(core: CoreParts) -> granted.HeldRoom:
     placement = core.replicas.placement
     agent = core.replicas.hosting.agent
     return granted.HeldRoom(
-        replicas=lambda: [granted.HeldReplica(binding.key, binding.state, binding.resources) for binding in placement.bindings()],
+        replicas=lambda: [granted.ReplicaRoom(binding.key, binding.state, binding.resources) for binding in placement.bindings()],
         status_of=placement.status_of,
         permit=placement.permit,
         is_outlived=placement.is_outlived,
@@ -144,8 +144,8 @@ GRANTS: Mapping[str, Sequence[Callable[[CoreParts], object]]] = {
     "usage": (_held_room, _usage_tables, _sealed_resources),
     "gitops": (_git_sources,),
     "backups": (_secrets_by_name, _claim_data),
-    "autoscaling": (_instance_use,),
-    "web_sites": (_secrets_by_name, _secret_writes, _site_ports),
+    "autoscaling": (_measured_use,),
+    "web_sites": (_secrets_by_name, _secret_writes, _site_entrance),
     "place_pools": (_pool_placement, _sealed_resources),
     "task_pools": (_secrets_by_name, _task_slots),
     "overview": (_council_vote, _key_outlook),

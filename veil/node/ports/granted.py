@@ -54,7 +54,7 @@ class GitSources:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class InstanceUse:
+class MeasuredUse:
     """Measures what Instances use, on whichever node they run."""
 
     source: UseSource
@@ -99,7 +99,7 @@ class SiteCarrier(Protocol):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SitePorts:
+class SiteEntrance:
     """Lets clients from outside reach Services."""
 
     carrier: SiteCarrier | None
@@ -139,7 +139,7 @@ class TaskSlots:
     note_task: Callable[[Obj, bool], None]
 
 
-class HeldReplica(NamedTuple):
+class ReplicaRoom(NamedTuple):
     """Describes a binding without its template."""
 
     key: ReplicaKey
@@ -152,7 +152,7 @@ class HeldReplica(NamedTuple):
 class HeldRoom:
     """Says which replicas hold room on this node, and how much. See :class:`veil.secrecy.placement.service.PlacementService`."""
 
-    replicas: Callable[[], list[HeldReplica]]
+    replicas: Callable[[], list[ReplicaRoom]]
     status_of: Callable[[ReplicaKey], InstanceStatus | None]
     permit: Callable[[ReplicaKey], Permit]
     is_outlived: Callable[[ObjectId], bool]

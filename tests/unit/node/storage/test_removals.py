@@ -22,7 +22,7 @@ from veil.node.duties import INCOMPLETE_S, PRUNE_S, Duties
 REMOVES = re.compile(
     r"\.unlink\(|remove_tree|rmtree|\.drop\(|(?<!store)\._?delete(_object)?\(|delete_pool\(|\._\w+\.(remove|forget)\("
 )
-READS_VIEW = re.compile(r"[pP]rojection|ObjectStore|KeptData|\.view\b")
+READS_VIEW = re.compile(r"[pP]rojection|ObjectStore|ObjectReader|FeatureStore|FeaturePorts|KeptData|\.view\b")
 
 BY_ABSENCE = {
     "host/agent/volumes/data_directories.py": "data of deleted claims",
@@ -38,7 +38,7 @@ BY_ABSENCE = {
 
 OTHERS = {
     "it carries out a caller's deletion": "cluster/channel/standby.py cluster/channel/writing.py node/channel.py "
-    "secrecy/objects/writer.py secrecy/objects/writing/deletion.py secrecy/objects/claims/writer.py",
+    "secrecy/objects/writer.py secrecy/objects/writing/deletion.py secrecy/objects/claims/writer.py node/ports/store.py",
     "it follows a caller's write of a new object": "features/backups/api.py",
     "it needs the record of a deletion or retirement": "cluster/channel/settling.py node/epochs/retired.py "
     "node/epochs/spent_keys.py",

@@ -9,6 +9,7 @@ import base64
 import logging
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import NamedTuple
 
 from veil.base.types import Clock, Obj
 from veil.errors import VeilError
@@ -37,11 +38,17 @@ AGAIN_MAX_S = 6 * 3600.0
 ACCOUNT_KEY = "account.json"
 
 
+class AcmeIssuer(NamedTuple):
+    """Names an issuer by the address of its ACME ``directory``; empty for none."""
+
+    directory: str
+    authorities: str = ""
+
+
 class SiteCertificates:
     """Orders the certificates that are due. :meth:`sync` is level-triggered.
 
-    ``acts`` says whether this node orders for a namespace, and ``sites`` returns the sites that are served here. ``directory`` is
-    the address of the issuer's ACME directory; empty for none.
+    ``acts`` says whether this node orders for a namespace, and ``sites`` returns the sites that are served here.
     """
 
     def __init__(
@@ -53,8 +60,7 @@ class SiteCertificates:
         acts: Callable[[str], bool],
         sites: Callable[[], Sequence[Site]],
         clock: Clock,
-        directory: str,
-        authorities: str = "",
+        issuer: AcmeIssuer,
         issue: Callable[[Order], Awaitable[Issued]] = issue,
     ) -> None:
         self._store = store
@@ -63,8 +69,7 @@ class SiteCertificates:
         self._acts = acts
         self._sites = sites
         self._clock = clock
-        self._directory = directory
-        self._authorities = authorities
+        self._issuer = issuer
         self._issue = issue
         self._since_s: dict[tuple[str, ...], float] = {}
         """Since when this node can answer the issuer's challenges for each set of names."""
@@ -99,7 +104,7 @@ class SiteCertificates:
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
             return
-        if not self._directory:
+        if not self._issuer.directory:
             message = "it needs a certificate, and this node's operator has set no issuer (VEIL_ACME_DIRECTORY)"
             self.problems[key_of(ingress)] = Problem("NoIssuer", message)
             return
@@ -128,7 +133,7 @@ class SiteCertificates:
 
     async def _order_certificate(self, namespace: str, name: str, names: tuple[str, ...]) -> None:
         account = text_of(self._find_secret(namespace, ACCOUNT), ACCOUNT_KEY)
-        order = Order(account=account, names=names, directory=self._directory, authorities=self._authorities)
+        order = Order(account=account, names=names, directory=self._issuer.directory, authorities=self._issuer.authorities)
         issued = await self._issue(order)
         await self._write(namespace, name, TLS, {CERTIFICATE: issued.chain, KEY: issued.key})
         self._failed.pop(names, None)

@@ -15,7 +15,7 @@ from tests.unit.features.web_sites.node.ingresses import OBJECTS, a_certificate,
 from tests.unit.node.world import World
 from veil.base.types import Obj, PeerId
 from veil.errors import Refused
-from veil.features.web_sites.node.certificates import AGAIN_S, SETTLED_S, SiteCertificates
+from veil.features.web_sites.node.certificates import AGAIN_S, SETTLED_S, AcmeIssuer, SiteCertificates
 from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
 from veil.features.web_sites.node.issuing import Issued, Order
 from veil.host.services import proxy
@@ -57,7 +57,7 @@ class Home:
             acts=lambda namespace: self.is_mine,
             sites=lambda: self.running.sites,
             clock=self.clock,
-            directory=address,
+            issuer=AcmeIssuer(address),
             issue=self._issue,
         )
 
