@@ -40,14 +40,15 @@ test-slow: setup ## what CI leaves out: the other simulations, storms, older rel
 test-all: setup ## test, test-rest and test-slow (hours)
 	@$(SUITE) quick rest slow
 
-lint: lint-sources ## ruff, mypy strict, the layers, reasons for banned names, bounds of durations
-	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_bans.py tests/unit/model/wire/test_durations.py
+lint: lint-sources ## ruff, mypy strict, the layers, the trusted core, the tree's rules, reasons for banned names, bounds of durations
+	@$(BIN)/pytest -q -p no:cacheprovider tests/unit/test_structure.py tests/unit/test_bans.py tests/unit/model/wire/test_durations.py
 
-lint-sources: setup ## `make lint` without its two files of unit tests
+lint-sources: setup ## `make lint` without its three files of unit tests
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
+	@$(BIN)/python -m tests.trusted_core
 	@! grep -rnE --include='*.py' '\.is_(global|private|reserved|site_local)\b' veil controllers \
 		|| { echo 'import the functions of veil.base.outbound.inside: it alone defines which addresses are inside'; exit 1; }
 

@@ -12,10 +12,11 @@ from prometheus_client.core import Metric
 from veil.api.kinds import Kind
 from veil.api.overview import DatasetSource, OverviewSource, UsageSource
 from veil.api.ports import ObjectWriter
+from veil.base.secret_data import SECRET_FIELDS
 from veil.base.types import Obj
 from veil.errors import InvalidInput
 
-SECRET_KINDS = frozenset({"Secret", "GitSource"})
+SECRET_KINDS = frozenset(SECRET_FIELDS)
 """Objects of these kinds hold secrets, so neither a feature's :class:`WriteHooks` nor its writer gets one."""
 
 Query = Mapping[str, str]
@@ -72,7 +73,7 @@ class ApiExtension:
     """Answers a GET of a subresource that a kind declares, from the object's namespace and name."""
     writes: WriteHooks = field(default_factory=WriteHooks)
     managers: OwnManagers = field(default_factory=dict)
-    """These field managers list their fields in the object, because they apply through several nodes."""
+    """These field managers list their fields in the object, because they apply through several nodes. They see Secrets."""
     metrics: Callable[[], Iterable[Metric]] = tuple
     wrap_writer: Callable[[ObjectWriter], ObjectWriter] = lambda writer: writer
     """Returns the writer that gets the admitted objects."""
