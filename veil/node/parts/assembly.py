@@ -15,7 +15,7 @@ from veil.node.parts.chain_writers import make_chain_writers
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.core_parts import CoreParts
-from veil.node.parts.feature_ports import ports_for
+from veil.node.parts.feature_ports import make_feature
 from veil.node.parts.forward_references import ForwardReferences
 from veil.node.parts.key_epochs import make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
@@ -79,7 +79,7 @@ def make_parts(local: LocalResources, features: Features, words: Callable[[], Ob
 
 def _make_capabilities(core: CoreParts, features: Features) -> list[Capability]:
     """Makes the capabilities, and registers their protocols with the mesh. Raises ValueError if two claim one protocol."""
-    capabilities = [make(ports_for(name, core)) for name, make in features.capabilities.items()]
+    capabilities = [make_feature(name, make, core) for name, make in features.capabilities.items()]
     capabilities += [make(core) for make in CAPABILITIES]
     served = [entry for capability in capabilities for entry in capability.protocols().items()]
     refuse_repeats("protocol", (protocol for protocol, _ in served))

@@ -16,11 +16,12 @@ from veil.node.parts.forward_references import Duty
 from veil.node.parts.home_images import home_images
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.ports import granted
+from veil.node.ports.capability import Capability
 from veil.node.ports.common import Borrowers, ChainProgress, FeaturePorts, NodeRoles
 from veil.node.ports.council import CouncilVote
 from veil.node.ports.narrowing import narrowed
 from veil.node.ports.outlines import InstanceOutlines
-from veil.node.ports.store import FeatureStore, FeatureWriter
+from veil.node.ports.store import FeatureStore, FeatureWriter, NotGranted
 from veil.secrecy.objects.canonical import Admitted
 
 
@@ -151,6 +152,17 @@ GRANTS: Mapping[str, Sequence[Callable[[CoreParts], object]]] = {
     "overview": (_council_vote, _key_outlook),
 }
 """A line here lets a feature's mistake leak what the ports reach, so it needs a reviewer of the core."""
+
+
+def make_feature(feature: str, make: Callable[[FeaturePorts], Capability], core: CoreParts) -> Capability:
+    """Makes a feature's capability from its ports. Raises NotGranted if it would reach Secrets through the API instead."""
+    ports = ports_for(feature, core)
+    capability = make(ports)
+    if type(capability).extend_api is not Capability.extend_api:
+        raise NotGranted(f"{feature} has extend_api, which is for the core: return an ApiExtension from api()")
+    if capability.api().managers:
+        ports.granted(granted.GitSources)  # a field manager gets the Secrets that it applies, as a sync does
+    return capability
 
 
 def ports_for(feature: str, core: CoreParts) -> FeaturePorts:

@@ -102,6 +102,25 @@ GREEDY = """
         node.granted(SecretsByName)
 """
 
+PLAIN = """
+    from veil.api.extension import ApiExtension
+    from veil.node.ports.capability import Capability
+
+    class CAPABILITY(Capability):
+        def __init__(self, node):
+            pass
+"""
+
+WITH_SOURCES = f"""{PLAIN}
+        def extend_api(self, sources):
+            return sources
+"""
+
+WITH_MANAGER = f"""{PLAIN}
+        def api(self):
+            return ApiExtension(managers=dict(kubectl=lambda live, applied: live))
+"""
+
 
 @pytest.fixture
 def add_feature(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], None]]:
@@ -150,9 +169,16 @@ async def test_a_feature_that_takes_part_in_writes_gets_no_secret(tmp_path, add_
     assert {*curious.hooked} == {*curious.written} == {"ConfigMap"}
 
 
-async def test_a_feature_that_asks_for_secrets_without_a_grant_keeps_the_node_from_starting(tmp_path, add_feature) -> None:
-    add_feature(GREEDY)
-    with pytest.raises(NotGranted, match="no grant of SecretsByName"):
+@pytest.mark.parametrize(
+    ("source", "refusal"),
+    [(GREEDY, "no grant of SecretsByName"), (WITH_SOURCES, "is for the core"), (WITH_MANAGER, "no grant of GitSources")],
+    ids=["by name", "by the API's sources", "as a field manager"],
+)
+async def test_a_feature_that_reaches_for_secrets_without_a_grant_keeps_the_node_from_starting(
+    tmp_path, add_feature, source: str, refusal: str
+) -> None:
+    add_feature(source)
+    with pytest.raises(NotGranted, match=refusal):
         async with whole_node(tmp_path):
             pass
 
