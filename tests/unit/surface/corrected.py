@@ -29,7 +29,7 @@ CORRECTED: Entries = {
 
 WITHDRAWN = {
     # Only nodes before 0.9.0 need these. A node of 0.9.0 tries one only after the newer form has failed, which it repeats anyway.
-    *(Name("wire", "protocol", name) for name in ("renew/1", "renewals/1", "services/2", "use/1")),
+    *(Name("wire", "protocol", name) for name in ("services/2", "use/1")),
 }
 """What only nodes send to each other may go once the release before this one does not need it."""
 

@@ -121,6 +121,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "pending/1": TAKEN,
     "pending/2": TAKEN,
     "probe/1": TAKEN,
+    "renew/1": TAKEN,
+    "renewals/1": TAKEN,
     "renewals/2": TAKEN,
     "round/1": TAKEN,
     "round/2": TAKEN,
@@ -172,6 +174,8 @@ _SIGNED = (
     "holders/1",
     "pending/1",
     "pending/2",
+    "renew/1",
+    "renewals/1",
     "renewals/2",
     "round/1",
     "round/2",
@@ -182,9 +186,14 @@ _SIGNED = (
 _HINTS = ("probe/1", "soon/1")
 """Every member may send these: they only make a node do sooner what it does anyway."""
 
+_WITH_OWN_RULES = ("ceremony-post/1", "chain-calls/1", "mark-down/1")
+"""Their content is public, but not every sender gets it: a post names its readers, and the others spend this node's means."""
+
 
 def _is_for_any_member(request: str) -> bool:
     """True if every member may read the whole answer. A request that is only TAKEN changes something, so it must be a hint."""
+    if request in _WITH_OWN_RULES:
+        return False
     if REQUESTS[request] == TAKEN:
         return request in _HINTS
     return all(READERS[content][Party.MEMBER] is Extent.ALL for content in REQUESTS[request])

@@ -51,7 +51,7 @@ async def test_a_handler_without_a_check_is_refused(mesh: Mesh, handler: AsyncMo
     await assert_unserved(mesh, SECRETS)
 
 
-@pytest.mark.parametrize("protocol", [SECRETS, "view/1", "keys-deposit/1", "round/1"])
+@pytest.mark.parametrize("protocol", [SECRETS, "view/1", "keys-deposit/1", "round/1", "ceremony-post/1", "mark-down/1"])
 async def test_any_member_is_refused_where_the_table_asks_for_more(mesh: Mesh, handler: AsyncMock, protocol: str) -> None:
     with pytest.raises(ValueError, match=f"does not open {protocol} to every member"):
         mesh.serve(protocol, CheckedHandler(any_member, handler))

@@ -56,6 +56,8 @@ def claiming(world, liar, claim):
         "holders/1": [holding],
         "pending/1": [pending],
         "pending/2": [MessageBundle(messages=(pending,))],
+        "renew/1": list(renewals),
+        "renewals/1": [Renewals(renewals=renewals)],
         "renewals/2": [pad_to_class(encode(Renewals(renewals=renewals)))],
         "status/1": [world.batch(claim, ENDED), world.batch(claim)],
     }

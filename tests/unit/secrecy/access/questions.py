@@ -114,6 +114,8 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "object-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
         "standby-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
         "probe/1": [b""],
+        "renew/1": [renewal],
+        "renewals/1": [Renewals(renewals=(renewal,))],
         "renewals/2": [pad_to_class(encode(Renewals(renewals=(renewal,))))],
         "restart-one/1": [RestartOne(session=name, **REPLICA)],
         "roles/1": [RolesQuestion(known=(), has_news=True)],

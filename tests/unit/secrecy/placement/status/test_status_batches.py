@@ -13,7 +13,7 @@ from veil.model.wire.placement.rounds import InstanceStatus, RenewReply
 from veil.model.wire.sealed import pad_to_class, unpad
 from veil.secrecy.placement.settings import for_small_member
 from veil.secrecy.placement.status.batches import ACKS_MIN_BYTES
-from veil.secrecy.placement.status.signed_renewals import PADDED
+from veil.secrecy.placement.status.signed_renewals import PADDED, RENEW, UNPADDED
 
 pytestmark = pytest.mark.looptime
 REST_S = 10
@@ -101,6 +101,9 @@ async def test_the_signed_renewals_of_the_last_release_are_answered(tmp_path):
         (key,) = holder.held()
         (record,) = holder.service.records_of(key.namespace_id)
         other = next(peer for peer in cluster.peers if peer != holder.mesh.peer_id)
-        batch = pad_to_class(encode(Renewals(renewals=(holder.service.local.sign(record.report),))))
-        answer = await holder.mesh.request(other, PADDED, batch)
+        renewal = holder.service.local.sign(record.report)
+        batch = encode(Renewals(renewals=(renewal,)))
+        answer = await holder.mesh.request(other, PADDED, pad_to_class(batch))
         assert (len(answer), [reply.keep for reply in decode(unpad(answer), RenewReplies).replies]) == (4096, [True])
+        assert await holder.mesh.request(other, UNPADDED, batch) == unpad(answer)
+        assert decode(await holder.mesh.request(other, RENEW, encode(renewal)), RenewReply).keep
