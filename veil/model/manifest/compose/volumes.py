@@ -55,10 +55,7 @@ def _mount_of(entry: Any) -> _Mount:
     target, _, options = rest.partition(":")
     if rest and not source:
         raise ValueError(f"{text(entry)} names no volume: is a variable of it not set?")
-    if rest:
-        source = source
-        target = target
-    else:
+    if not rest:
         target = source
         source = ""
     kind = "bind" if source.startswith((".", "/", "~")) else "volume"

@@ -144,9 +144,7 @@ def _results_max(parameters: Parameters, members: int, threshold: int, bits_per_
         sound = advantage(parameters, members, threshold, middle * bits_per_result, dealers) <= ADVANTAGE_MAX
         if sound:
             low = middle
-            high = high
         else:
-            low = low
             high = middle - 1
     return low
 
