@@ -13,8 +13,7 @@ from veil.base.types import Generation, ObjectId, ReplicaKey, Secret, SystemCloc
 from veil.host.agent.agent import Agent, AgentSetup
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.runtime.classes import offered_classes
-from veil.host.runtime.containerd import ContainerdRuntime
-from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.model.store.journal import Journal

@@ -19,8 +19,7 @@ from veil.host.agent.network.networks import Networks, networks_in
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.agent.volumes.directories import Volumes
 from veil.host.agent.volumes.guest_disk import GuestDisk
-from veil.host.runtime.containerd import ContainerdRuntime
-from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.host.runtime.images.registries import Registries

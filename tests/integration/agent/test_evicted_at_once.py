@@ -10,7 +10,7 @@ from veil.base.types import Generation, ObjectId, ReplicaKey
 from veil.host.agent.containers import Containers
 from veil.host.agent.grace import Grace
 from veil.host.agent.plan.keys import container_id, container_labels
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import EXAMPLES_IMAGE
 from veil.host.runtime.ports import ContainerSpec

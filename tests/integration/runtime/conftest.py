@@ -12,8 +12,7 @@ from tests.integration.runtime.guests.lender import Lender, lending
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.unpacked import runsc
 from veil.host.runtime.classes import offered_classes
-from veil.host.runtime.containerd import ContainerdRuntime
-from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.docker import DockerRuntime
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE

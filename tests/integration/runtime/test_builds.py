@@ -11,7 +11,7 @@ from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from veil.base.types import SystemClock
 from veil.host.agent.plan import builds as builds_module
 from veil.host.agent.plan.builds import Builds, by_digest
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.images.registries import Registries
 from veil.host.runtime.ports import ContainerSpec
 

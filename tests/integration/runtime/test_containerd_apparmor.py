@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from veil.host.runtime.containerd import ContainerdRuntime
 from veil.host.runtime.containerd import spec as specification
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.isolation.apparmor import SOURCE
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.host.runtime.ports import ContainerSpec, ContainerState

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from tests.total_memory import PRINT_TOTAL
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.host.runtime.machine.mounts import unmount_below

@@ -18,9 +18,9 @@ from tests.first_process import first_process
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.host.runtime import daemon
-from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd import driver
 from veil.host.runtime.containerd.connection import BundleLeft
-from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.host.runtime.containerd.isolation.limits import FILES_MAX
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd import driver
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.images import volume_files
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.host.runtime.ports import ContainerSpec, Mount

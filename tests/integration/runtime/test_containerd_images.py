@@ -9,7 +9,7 @@ import pytest
 from veil.base.settings.loading import write_settings
 from veil.cli.main import run
 from veil.errors import ImageUnavailable
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
 from veil.host.runtime.images.layout import LayoutSource

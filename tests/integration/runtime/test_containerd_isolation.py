@@ -23,8 +23,8 @@ from veil.client.command_line.check_results import Level
 from veil.errors import ContainerFailed
 from veil.host.agent.machine.capacity import SYSTEM_RESERVE
 from veil.host.agent.machine.own_use import OwnUse
-from veil.host.runtime.containerd import ContainerdRuntime, driver
-from veil.host.runtime.containerd.driver import Confinement
+from veil.host.runtime.containerd import driver
+from veil.host.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.host.runtime.containerd.isolation import user_namespace_trial
 from veil.host.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
 from veil.host.runtime.daemon import PrivateContainerd

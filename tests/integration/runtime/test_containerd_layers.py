@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests.integration.layered_images import NAME, WRITTEN_S, build, entry, tar
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.images.layout_writer import LAYER_TYPE
 from veil.host.runtime.ports import ContainerSpec
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from veil.host.runtime.containerd import ContainerdRuntime, driver
+from veil.host.runtime.containerd import driver
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.records import CPU_MILLI
 from veil.host.runtime.containerd.spec import resources
 from veil.host.runtime.containerd.tasks import spec_any

@@ -8,7 +8,7 @@ import pytest
 
 from tests.integration.runtime.image_registry import Registry
 from tests.integration.runtime.waiting import PATIENCE_S, eventually
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.machine.userns import FIRST
 from veil.host.runtime.ports import ContainerSpec, ContainerState, ExecResult

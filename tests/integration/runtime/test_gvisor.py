@@ -12,7 +12,7 @@ from tests.integration.runtime.waiting import PATIENCE_S
 from tests.waiting import until
 from veil.errors import Conflict, ContainerFailed
 from veil.host.runtime.classes import GVISOR_OVERHEAD_BYTES
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.devices import Devices
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE

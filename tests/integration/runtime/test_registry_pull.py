@@ -11,7 +11,7 @@ from tests.integration.runtime.image_registry import LOGIN, Registry, auths, ser
 from tests.integration.runtime.waiting import PATIENCE_S
 from veil.base.types import Secret
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.images import store
 from veil.host.runtime.images import registry as registry_module
 from veil.host.runtime.images.credentials import Logins

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.images import snapshots
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import EXAMPLES_IMAGE

@@ -10,7 +10,7 @@ from tests.doubles.clocks import HandClock
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Figures, ObjectId
 from veil.host.agent.plan.runtime_classes import RUNC_ALONE
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.node.conditions.limits import NAMED_MAX, LimitReadings
 from veil.node.parts import machine_hosting
 from veil.node.parts.machine_hosting import MachineHosting

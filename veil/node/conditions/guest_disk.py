@@ -4,7 +4,7 @@ import os
 
 from veil.host.agent.volumes.guest_disk import GuestDisk
 from veil.host.agent.warnings import InstanceWarnings
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.ports import Runtime
 from veil.node.conditions.health import ConditionVerdict
 

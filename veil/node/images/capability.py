@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 from veil.base.types import NamespaceId, PeerId, namespace_of
 from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.images.namespace_images import NamespaceImages
 from veil.host.runtime.images.reference import ImageReference
 from veil.model.wire.codec import decode, encode

@@ -25,7 +25,7 @@ from veil.host.agent.volumes.directories import CLAIMS, Volumes
 from veil.host.agent.volumes.nfs import NfsMounts
 from veil.host.datasets import site
 from veil.host.datasets.images import DatasetImages
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.ports import Runtime
 from veil.model.wire.codec import decode
 from veil.model.wire.merkle import leaf_hash

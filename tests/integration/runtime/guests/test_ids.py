@@ -13,7 +13,7 @@ import pytest
 
 from tests.integration.layered_images import NAME, build, entry, tar
 from veil.errors import ContainerFailed
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.isolation import user_namespace
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.host.runtime.images.layout_writer import LAYER_TYPE

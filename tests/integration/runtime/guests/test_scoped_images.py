@@ -9,7 +9,7 @@ import pytest
 
 from tests.doubles.image_archives import layer_with, write_archive
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.host.runtime.containerd import ContainerdRuntime
+from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.containerd.images import content
 from veil.host.runtime.images.busybox import PackedLayer, busybox_layer
 from veil.host.runtime.images.layout import LayoutSource

@@ -1,5 +1,1 @@
-"""Drives containers through containerd's native gRPC services."""
-
-from veil.host.runtime.containerd.driver import ContainerdRuntime
-
-__all__ = ["ContainerdRuntime"]
+"""Drives containers through containerd's native gRPC services. Begin with :mod:`veil.host.runtime.containerd.driver`."""
