@@ -31,9 +31,15 @@ class SecretData(dict[str, Any]):
 
 
 def with_secret_data(obj: Obj) -> Obj:
-    """Returns ``obj`` with its secret values as :class:`SecretData`; ``obj`` itself if it has none."""
-    field = SECRET_FIELDS.get(obj["kind"], "")
-    spec = obj.get("spec")
-    if not field or not isinstance(spec, dict) or not isinstance(spec.get(field), dict):
+    """Returns ``obj`` with its secret values as :class:`SecretData`; ``obj`` itself if its kind has none.
+
+    The annotations count too, because ``kubectl apply`` leaves a copy of the whole object there.
+    """
+    if obj["kind"] not in SECRET_FIELDS:
         return obj
-    return obj | {"spec": spec | {field: SecretData(spec[field])}}
+    concealed = dict(obj)
+    for part, field in (("spec", SECRET_FIELDS[obj["kind"]]), ("metadata", "annotations")):
+        fields = obj.get(part)
+        if isinstance(fields, dict) and isinstance(fields.get(field), dict):
+            concealed[part] = fields | {field: SecretData(fields[field])}
+    return concealed

@@ -12,21 +12,24 @@ import msgspec
 import pytest
 
 from tests.unit.host.agent.host import instance
+from veil.api.kubernetes.as_written import LAST_APPLIED
 from veil.base.identity import Identity
 from veil.base.secret_data import SecretData
 from veil.base.types import Obj
 from veil.host.agent.plan.references import in_place
 from veil.host.agent.plan.spec import LogPaths, Surroundings, plan_instance
 from veil.model.manifest.references import gather_contents
+from veil.model.manifest.values.yaml_text import as_yaml
 from veil.model.store.objects import ObjectStore, WatchEvent
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Body, Resources
-from veil.secrecy.objects.split import split
+from veil.secrecy.objects.canonical import Admitted
+from veil.secrecy.objects.metadata.notes import notes_of
 
 PASSWORD = "open-sesame"
 ENCODED = base64.b64encode(PASSWORD.encode()).decode()
-METADATA = {"name": "db", "namespace": "default"}
+METADATA = {"name": "db", "namespace": "default", "annotations": {LAST_APPLIED: json.dumps({"password": PASSWORD})}}
 SECRET = {"apiVersion": "veil.dev/v1alpha1", "kind": "Secret", "metadata": METADATA, "spec": {"data": {"password": ENCODED}}}
 SOURCE = {"kind": "GitSource", "metadata": METADATA, "spec": {"credentials": {"password": PASSWORD}}}
 CONTAINER = {
@@ -71,6 +74,7 @@ def test_copies_do_not_print_and_encoders_write_every_value() -> None:
     data = SecretData(password=PASSWORD)
     assert not is_printed([data.copy(), copy.copy(data), data | {"a": ""}, {"a": ""} | data])
     assert json.loads(json.dumps(data)) == msgspec.json.decode(msgspec.json.encode(data)) == {"password": PASSWORD}
+    assert as_yaml(data) == f"password: {PASSWORD}\n"
     assert encode(Body(spec={"data": data})) == encode(Body(spec={"data": {"password": PASSWORD}}))
 
 
@@ -81,7 +85,8 @@ def test_no_step_from_a_write_to_a_container_prints_it() -> None:
     template = in_place(opened.spec["template"], opened.spec["objects"])
     desired = replace(instance(), spec=template, resources=Resources(containers={"main": ContainerResources()}))
     plan = plan_instance(desired, Surroundings(node="n1", log_paths=LogPaths(Path()), volumes_home=Path(), network_home=Path()))
-    steps = {"split": split(SECRET), "contents": contents, "opened": opened, "template": template, "desired": desired}
+    admitted = Admitted.of(SECRET).with_notes(notes_of(SECRET))
+    steps = {"admitted": admitted, "contents": contents, "opened": opened, "template": template, "desired": desired}
     assert [name for name, value in (steps | {"plan": plan}).items() if is_printed(value)] == []
     assert plan.containers[0].spec.env["password"] == PASSWORD
     assert list(plan.containers[0].spec.args) == [f"--password={PASSWORD}"]

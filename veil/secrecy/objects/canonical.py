@@ -4,7 +4,7 @@ Quantities are in their shortest form and defaults are filled in, but not inside
 default added to one of its items would look like a change to a client that applies the same manifest again.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from veil.base.types import Obj
@@ -19,7 +19,7 @@ class Admitted:
     """Holds a valid object for a write: its parts, and its spec in canonical form."""
 
     parts: ObjectParts
-    spec: Obj
+    spec: Obj = field(repr=False)
     """The spec as it will be shown once the object is anchored."""
 
     @classmethod

@@ -73,7 +73,7 @@ class ObjectParts:
     """A confidential workload's template without its figures, or the whole spec of one of HOMES_KINDS. It gets sealed."""
     record: Obj | None = None
     """What was applied from a GitSource, to be sealed as its spec is. None until something is applied."""
-    notes: ObjectNotes | None = None
+    notes: ObjectNotes | None = field(default=None, repr=False)
     """New annotations, finalizers and owner references. None keeps those that the object has."""
 
     @property

@@ -4,6 +4,7 @@ from typing import Any
 
 import yaml
 
+from veil.base.secret_data import SecretData
 from veil.model.manifest.values.scalars import plain
 
 
@@ -20,6 +21,7 @@ def _text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
 
 
 _Dumper.add_representer(str, _text)
+_Dumper.add_representer(SecretData, yaml.SafeDumper.represent_dict)
 
 
 def as_yaml(value: Any, *, sort_keys: bool = False, width: int = 80) -> str:
