@@ -49,13 +49,14 @@ def rings(core: Mapping[str, Sequence[str]]) -> dict[str, set[Path]]:
 
 def guarded_uses(source: str, guarded: Mapping[str, Sequence[str]]) -> Iterator[tuple[int, str]]:
     """Yields the line and the name of each use of something guarded."""
+    public = {node.value for node in nodes_of(source) if isinstance(node, ast.Attribute) and node.attr == "peer_id"}
     for node in nodes_of(source):
         if isinstance(node, ast.Import | ast.ImportFrom):
             package = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for name in (package + alias.name for alias in node.names):
                 if any(_overlaps(name, module) for module in guarded["imports"]):
                     yield node.lineno, name
-        elif isinstance(node, ast.Attribute):
+        elif isinstance(node, ast.Attribute) and node not in public:
             owner = getattr(node.value, "attr", None) or getattr(node.value, "id", "")
             for name in (node.attr, f"{owner.lstrip('_')}.{node.attr}"):
                 if name in guarded["attributes"]:

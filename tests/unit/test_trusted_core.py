@@ -1,6 +1,9 @@
 """The check of the trusted core finds planted mistakes, and the reviewer's page stays inside the list."""
 
+import inspect
+import pkgutil
 import re
+from pathlib import Path
 
 import pytest
 
@@ -24,7 +27,11 @@ INSIDE = PACKAGE / "secrecy" / "objects" / "sealing.py"
         "def late():\n    from veil.model.wire.sealed import open_part as unwrap",
         "from veil.secrecy.fhe.sharing import combine",
         "log.info('%s', key.reveal())",
-        "plaintext = self.local.identity.open(box)",
+        "plaintext = identity.open(box)",
+        "helper = Helper(self.local.identity)",
+        "from veil.model.wire.signed import Signed, sign",
+        "from veil.cluster.chain.transactions.signer import LocalSigner",
+        "from veil.model.store.journal import open_journal",
         "seed = self._identity.seed",
         "share = node.local.journal.shares.get(epoch)",
     ],
@@ -36,7 +43,7 @@ def test_a_key_outside_the_core_is_refused(mistake: str) -> None:
 
 
 def test_what_is_public_of_a_key_is_allowed_anywhere() -> None:
-    source = "from veil.base.identity import peer_id_text, verify\nname = peer_id_text(self.identity.peer_id)"
+    source = "from veil.base.identity import peer_id_text, verify\nname = peer_id_text(node.local.identity.peer_id)"
     assert breaches({OUTSIDE: source}, LISTED) == []
 
 
@@ -47,12 +54,8 @@ def test_a_file_that_has_moved_cannot_drop_out_of_the_list() -> None:
 
 @pytest.mark.parametrize("name", [name for name in LISTED["guarded"]["imports"] if name.startswith("veil.")])
 def test_each_guarded_thing_is_defined_inside_the_core(name: str) -> None:
-    path = ROOT / name.replace(".", "/")
-    if path.is_dir() or path.with_suffix(".py").is_file():
-        assert {path / "__init__.py", path.with_suffix(".py")} & CORE
-    else:
-        assert path.parent.with_suffix(".py") in CORE
-        assert re.search(rf"^(class|def) {path.name}\b", path.parent.with_suffix(".py").read_text(), re.M)
+    thing = pkgutil.resolve_name(name)
+    assert Path(inspect.getfile(thing)) in CORE
 
 
 def test_the_page_names_only_files_of_the_core_as_keeping_a_promise() -> None:

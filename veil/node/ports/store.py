@@ -31,7 +31,8 @@ class NotGranted(ValueError):
 class FeatureStore:
     """Offers the methods of :class:`ObjectStore`, and shows objects of the ``hidden`` kinds without their secrets.
 
-    Writing or grouping those kinds raises NotGranted: an object that was written back would lose what the view left out.
+    A change of only those secrets looks like no change of the spec. Writing or grouping those kinds raises NotGranted: an object
+    that was written back would lose what the view left out.
     """
 
     def __init__(self, store: ObjectStore, hidden: Collection[str] = SECRET_KINDS) -> None:
