@@ -49,7 +49,8 @@ def rings(core: Mapping[str, Sequence[str]]) -> dict[str, set[Path]]:
 
 def guarded_uses(source: str, guarded: Mapping[str, Sequence[str]]) -> Iterator[tuple[int, str]]:
     """Yields the line and the name of each use of something guarded."""
-    public = {node.value for node in nodes_of(source) if isinstance(node, ast.Attribute) and node.attr == "peer_id"}
+    with_peer_id = [node.value for node in nodes_of(source) if isinstance(node, ast.Attribute) and node.attr == "peer_id"]
+    public = {node for node in with_peer_id if isinstance(node, ast.Attribute) and node.attr == "identity"}
     for node in nodes_of(source):
         if isinstance(node, ast.Import | ast.ImportFrom):
             package = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""

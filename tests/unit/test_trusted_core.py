@@ -33,6 +33,7 @@ INSIDE = PACKAGE / "secrecy" / "objects" / "sealing.py"
         "from veil.cluster.chain.transactions.signer import LocalSigner",
         "from veil.model.store.journal import open_journal",
         "seed = self._identity.seed",
+        "signer = node.local.signer",
         "share = node.local.journal.shares.get(epoch)",
     ],
 )

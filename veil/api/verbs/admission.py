@@ -1,6 +1,6 @@
 """Completes and checks the new object of a write. :func:`admit` has the order of the steps, none of which stores anything."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from veil.api.access.pod_security import PodSecurity
 from veil.api.access.secret_files import check_whole
@@ -32,10 +32,10 @@ from veil.secrecy.objects.metadata.notes import ObjectNotes
 class CheckedObject:
     """Holds an object that has passed all checks, and what of it has to go to the chain."""
 
-    object: Obj
+    object: Obj = field(repr=False)
     admitted: Admitted | None
     """The parts that the chain is to have; None if it has them already, or does not hold the kind."""
-    notes: ObjectNotes | None
+    notes: ObjectNotes | None = field(repr=False)
     """The annotations, finalizers and owner references, if they have changed."""
     warnings: Warnings
 
