@@ -13,6 +13,7 @@ from tests.doubles.api import a_workload, features_api
 from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.conditions.table import health_of, verdict
 from tests.unit.node.instances.bindings import binding
+from tests.unit.node.ports.running import running
 from tests.unit.secrecy.access.whole_node import Whole, whole_node
 from veil.api.extension import WriteHooks
 from veil.base.types import PeerId
@@ -21,7 +22,6 @@ from veil.cluster.mesh.ports import PeerState
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.backups import capability as backups
 from veil.features.web_sites.capability import SitesCapability
-from veil.node import node
 from veil.node.conditions.health import Condition
 from veil.node.duties import Duties
 from veil.node.instances.replicas import desired_instances
@@ -86,23 +86,6 @@ async def node_with(directory: Path, *capabilities: Capability) -> AsyncIterator
     ):
         async with whole_node(directory) as whole:
             yield whole
-
-
-@asynccontextmanager
-async def running(whole: Whole, prefix: str) -> AsyncIterator[None]:
-    """Starts the node's work as the node does. Of its loops, only those run whose names begin with ``prefix``."""
-    parts, duties = whole.node, Duties(whole.node)
-    parts.forward.loops = duties.loops()
-    with patch.object(parts.replicas.placement, "start", AsyncMock()), patch.object(parts.replicas.hosting, "start", AsyncMock()):
-        await node._start_work(parts, duties)
-    chosen = [work for name, work in node._tasks(parts, duties) if name.startswith(prefix) or name == "mesh changes"]
-    tasks = [asyncio.ensure_future(work()) for work in chosen]
-    try:
-        yield
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.wait(tasks)
 
 
 async def test_its_loops_run_and_are_woken_by_what_they_name(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import msgspec
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from msgspec.structs import astuple
 
 from tests.seeds import SEED
 from veil.errors import LimitExceeded, WireInvalid
@@ -191,7 +192,7 @@ def test_vectors_with_changes_are_refused_or_canonical() -> None:
             except WireInvalid:
                 continue
             assert encode(message) == data
-            assert (repr(message) == repr(original)) == (data == good), "to Python, 1 and True are equal"
+            assert (repr(astuple(message)) == repr(astuple(original))) == (data == good), "to Python, 1 and True are equal"
 
 
 ENVELOPE = Envelope(kind="Workload", namespace="default", name="web", uid=bytes(16), replicas=1, labels={"a": "b"})

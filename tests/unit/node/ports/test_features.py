@@ -15,7 +15,7 @@ import pytest
 
 from tests.doubles.api import FakeWriter
 from tests.unit.features.task_pools.pool_world import target
-from tests.unit.node.test_capabilities import running
+from tests.unit.node.ports.running import running
 from tests.unit.secrecy.access.whole_node import whole_node
 from veil import features
 from veil.api.kinds import KINDS
