@@ -26,7 +26,7 @@ from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.forward_references import Duty
 from veil.node.parts.local_resources import LocalResources, make_local_resources
-from veil.node.ports.common import Features
+from veil.node.ports.feature import Features
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 

@@ -30,7 +30,7 @@ from veil.node.parts import assembly
 from veil.node.parts.feature_ports import ports_for
 from veil.node.parts.forward_references import Duty
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import Features
+from veil.node.ports.feature import Features
 from veil.secrecy.access.table import REQUESTS, Content
 
 pytestmark = pytest.mark.looptime

@@ -2,7 +2,7 @@
 
 from veil.base.settings.node import NodeSettings
 from veil.features import modules_named
-from veil.node.ports.common import Features
+from veil.node.ports.feature import Features
 
 
 def features_for(settings: NodeSettings) -> Features:

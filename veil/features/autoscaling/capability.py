@@ -9,7 +9,7 @@ from veil.features.autoscaling.node.autoscalers import SYNC_S, Autoscalers
 from veil.features.autoscaling.node.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import MeasuredUse
 
 

@@ -24,7 +24,7 @@ from veil.model.wire.policy import least_version_in
 from veil.model.wire.steering import place_of
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import ClaimData, SecretsByName
 from veil.secrecy.objects.claims.uses import workloads_using
 from veil.secrecy.placement.gate.holders import data_holder

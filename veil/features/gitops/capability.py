@@ -10,7 +10,7 @@ from veil.features.gitops.node.previews import Previews
 from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import GitSources
 
 

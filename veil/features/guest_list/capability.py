@@ -29,7 +29,7 @@ from veil.node.instances.containers import container_status
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.secrecy.placement.reasons import NODE_LOST
 
 log = logging.getLogger(__name__)

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from veil.base.types import ReplicaKey
 from veil.features.guest_list.messages import TEXT_MAX_CHARS, HostedGuest
 from veil.model.wire.placement.rounds import InstanceStatus
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.outlines import Images, InstanceOutlines, Outline
 from veil.secrecy.placement.reasons import STARTING
 

@@ -4,8 +4,8 @@ from veil.api.extension import ApiExtension
 from veil.features.overview.cluster import ClusterOverview
 from veil.features.overview.datasets import ServedDatasets
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
 from veil.node.ports.council import CouncilVote
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import KeyOutlook
 
 

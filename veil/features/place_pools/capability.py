@@ -16,7 +16,7 @@ from veil.model.wire.placement.rounds import InstanceStatus
 from veil.model.wire.placement.takeovers import OfferedPlaces
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import PoolPlacement, SealedResources
 from veil.secrecy.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_workload

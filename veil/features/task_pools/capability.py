@@ -17,7 +17,7 @@ from veil.model.wire.objects import KINDS, namespace_id, object_id
 from veil.model.wire.peers.tasks import TASK_NEWS, TASKS
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import SecretsByName, TaskSlots
 from veil.secrecy.placement.settings import PRESETS
 

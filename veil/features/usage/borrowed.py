@@ -18,7 +18,7 @@ from veil.model.store.journal.amounts import SECOND_MS, Amounts
 from veil.model.store.journal.usage import BORROWED, DISPUTED, UsageMeter, UsageSpan
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import UsageTables
 
 log = logging.getLogger(__name__)

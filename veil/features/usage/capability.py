@@ -24,7 +24,7 @@ from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import UsageTables
 
 log = logging.getLogger(__name__)

@@ -11,7 +11,7 @@ from veil.model.store.journal.usage import LENT, UsageMeter, UsageSpan
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import Resources
 from veil.node.guests import UNKNOWN
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import HeldRoom, ReplicaRoom, UsageTables
 
 WRITE_MS = 30 * SECOND_MS

@@ -16,7 +16,7 @@ from veil.model.store.envelopes import envelope_of
 from veil.model.store.journal.amounts import HOUR_MS, SECOND_MS, Amounts
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.objects import KINDS, Envelope
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import SealedResources, UsageTables
 
 log = logging.getLogger(__name__)

@@ -13,7 +13,7 @@ from veil.features.usage.messages import StatementLine, StatementQuestion, Usage
 from veil.model.store.journal.usage import LENT, UsageMeter
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import UsageTables
 
 CHANGES_MAX = 512

@@ -10,7 +10,7 @@ from veil.host.services.state import Site
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import FeaturePorts
+from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import SecretsByName, SecretWrites, SiteEntrance
 
 SITES_S = 5.0

@@ -24,7 +24,7 @@ from veil.node.parts.placement_and_hosting import make_placement_and_hosting
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.service_routing import make_service_routing
 from veil.node.ports.capability import Capability, refuse_repeats
-from veil.node.ports.common import Features
+from veil.node.ports.feature import Features
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.signin.capability import SignInCapability

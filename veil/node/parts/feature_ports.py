@@ -17,8 +17,8 @@ from veil.node.parts.home_images import home_images
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.ports import granted
 from veil.node.ports.capability import Capability
-from veil.node.ports.common import Borrowers, ChainProgress, FeaturePorts, NodeRoles
 from veil.node.ports.council import CouncilVote
+from veil.node.ports.feature import Borrowers, ChainProgress, FeaturePorts, NodeRoles
 from veil.node.ports.narrowing import narrowed
 from veil.node.ports.outlines import InstanceOutlines
 from veil.node.ports.store import FeatureStore, FeatureWriter, NotGranted
