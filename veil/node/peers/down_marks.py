@@ -102,10 +102,14 @@ class DownMarks:
     # what is seen from here
 
     def _track_deaths(self) -> dict[PeerId, NodeRow]:
-        """Notes since when each dead member has been dead, and returns all members of the registry."""
+        """Notes since when each dead member has been dead, and returns all members of the registry.
+
+        A member that this node has never heard of does not count: it may have left on purpose, or be about to join.
+        """
         rows = self._local.view.nodes()
         members = {row.peer: row for row in rows if row.proven and row.status in MEMBER_STATUSES}
-        dead = {m.peer: m.incarnation for m in self._mesh.members() if m.state is PeerState.DEAD and m.peer in members}
+        heard = (member for member in self._mesh.members() if member.incarnation and member.peer in members)
+        dead = {member.peer: member.incarnation for member in heard if member.state is PeerState.DEAD}
         now_s = self._local.now()
         for peer, incarnation in dead.items():
             death = self._deaths.get(peer)

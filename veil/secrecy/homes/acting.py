@@ -4,10 +4,6 @@ Each node decides this alone, and nodes of all releases prefer the same order. A
 member and SWIM has not found it dead or gone. So a suspect keeps its work, and a node that starts takes nothing over. A node
 that stands aside (:mod:`veil.cluster.mesh.aside`) comes last.
 
-SWIM never declares a member dead that it has never heard from, as happens when a cluster restarts without it. A node skips such
-a member after :data:`UNHEARD_MAX_S`, but only while enough members are alive to declare a death. So a node that is cut off keeps
-waiting.
-
 This is no lock. Two nodes may act for a moment, and the registry then accepts one write for each generation.
 
 Some work narrows the choice and keeps the order. Demands and resealing need a node that holds the key, and certificates a node
@@ -20,13 +16,9 @@ from typing import NamedTuple
 from veil.base.types import Clock, NamespaceId, Obj, PeerId, namespace_of
 from veil.cluster.mesh.aside import standing_aside
 from veil.cluster.mesh.ports import Member, Mesh, PeerState
-from veil.cluster.mesh.swim.roster import accusers_for_death
 from veil.model.manifest.withheld import withheld_from
 from veil.model.store.projection import Projection
 from veil.model.wire.objects import KINDS, namespace_id
-
-UNHEARD_MAX_S = 60.0
-"""How long a node waits for a home node of which no member has heard: twice the time that SWIM gives a member to start."""
 
 
 class _Acting(NamedTuple):
@@ -47,7 +39,6 @@ class ActingHome:
         self._on_change = on_change
         self._seen: dict[NamespaceId, _Acting] = {}
         """What the last :meth:`sync` found, by namespace."""
-        self._unheard_since_s: dict[PeerId, float] = {}
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
         """Caches the mesh's last list of members, and the same by peer, because loops ask once for each of their objects."""
         self._aside: set[PeerId] = set()
@@ -86,10 +77,9 @@ class ActingHome:
         return not withheld_from(obj) and self.acts(name) and self.since_s(namespace_id(name)) is not None
 
     async def sync(self) -> None:
-        """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
+        """Notes which nodes act. The projection must have caught up with the chain."""
         now_s = self._clock.monotonic_s()
         own_before = self._own_namespaces()
-        self._note_unheard(now_s)
         acting = {
             namespace_of(row.object_id): self.of(namespace_of(row.object_id))
             for row in self._projection.objects(KINDS["Namespace"])
@@ -102,20 +92,6 @@ class ActingHome:
     def _own_namespaces(self) -> set[NamespaceId]:
         return {namespace for namespace, record in self._seen.items() if record.peer == self._mesh.peer_id}
 
-    def _note_unheard(self, now_s: float) -> None:
-        members = self._mesh.members()
-        has_enough_accusers = sum(member.state is PeerState.ALIVE for member in members) >= accusers_for_death(len(members))
-        unheard = [member.peer for member in members if has_enough_accusers and _is_unheard(member)]
-        self._unheard_since_s = {peer: self._unheard_since_s.get(peer, now_s) for peer in unheard}
-
     def _is_alive(self, member: Member) -> bool:
         row = self._projection.node(member.peer)
-        if row is None or not row.is_member:
-            return False
-        if _is_unheard(member) and member.peer in self._unheard_since_s:
-            return self._clock.monotonic_s() - self._unheard_since_s[member.peer] < UNHEARD_MAX_S
-        return member.state in (PeerState.ALIVE, PeerState.SUSPECT)
-
-
-def _is_unheard(member: Member) -> bool:
-    return member.state is PeerState.SUSPECT and member.incarnation == 0
+        return row is not None and row.is_member and member.state in (PeerState.ALIVE, PeerState.SUSPECT)

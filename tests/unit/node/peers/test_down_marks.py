@@ -188,6 +188,15 @@ async def test_accounts_that_got_their_node_from_one_organisation_sign_once() ->
         assert scene.marks() == [("down", lost.peer, 1)]
 
 
+async def test_a_node_that_nobody_has_heard_of_is_not_marked() -> None:
+    async with Scene() as scene:
+        away = scene.members[4]
+        await scene.kill(away)
+        scene.network.set_state(away.peer, PeerState.DEAD, incarnation=0)
+        await asyncio.sleep(10 * LEASE_S)
+        assert scene.marks() == []
+
+
 async def test_the_next_rank_takes_over_a_lease_later() -> None:
     async with Scene() as scene:
         lost = scene.members[4]

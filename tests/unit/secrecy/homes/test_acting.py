@@ -14,7 +14,7 @@ from veil.model.manifest.withheld import WITHHELD
 from veil.model.wire.codec import encode
 from veil.model.wire.objects import object_id
 from veil.model.wire.presence import Presence
-from veil.secrecy.homes.acting import UNHEARD_MAX_S, ActingHome
+from veil.secrecy.homes.acting import ActingHome
 
 SPACE = object_id("default", "")[:16]
 IDENTITIES = [Identity(Secret(bytes([number]) * 32)) for number in (1, 2, 3)]
@@ -59,7 +59,7 @@ async def home() -> SecondHome:
 async def test_a_suspect_keeps_its_work_and_a_dead_node_loses_it(home: SecondHome, state: PeerState, acting: PeerId) -> None:
     home.hears(THIRD)
     home.hears(FIRST, state)
-    assert await home.after(10 * UNHEARD_MAX_S) == acting
+    assert await home.after(600) == acting
     assert home.acting.acts("default") is (acting == HERE)
 
 
@@ -74,24 +74,6 @@ def test_a_node_that_starts_takes_nothing_over(home: SecondHome) -> None:
     assert home.acting.of(SPACE) == FIRST
     home.world.mesh.allow({})
     assert home.acting.of(SPACE) == FIRST
-
-
-async def test_a_home_node_of_which_nobody_has_heard_is_passed_over_until_it_speaks(home: SecondHome) -> None:
-    home.hears(THIRD)
-    assert await home.after(UNHEARD_MAX_S - 1) == FIRST
-    assert await home.after(1) == HERE
-    home.hears(FIRST)
-    assert home.acting.of(SPACE) == FIRST
-
-
-async def test_a_node_that_is_cut_off_keeps_waiting_and_counts_anew_in_company(home: SecondHome) -> None:
-    assert await home.after(10 * UNHEARD_MAX_S) == FIRST
-    home.hears(THIRD)
-    assert await home.after(UNHEARD_MAX_S - 1) == FIRST
-    home.hears(THIRD, PeerState.SUSPECT)
-    assert await home.after(10 * UNHEARD_MAX_S) == FIRST
-    home.hears(THIRD)
-    assert await home.after(UNHEARD_MAX_S - 1) == FIRST
 
 
 @pytest.mark.parametrize(

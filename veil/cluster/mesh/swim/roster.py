@@ -2,16 +2,19 @@
 
 A member speaks for itself: only what it signed raises its incarnation. Others accuse it, each under their own signature, at
 exactly the incarnation that it signed last: an accusation of the future would let a liar push the incarnation to the end of its
-range, and one of the past is refuted already. A member that was never heard of cannot be declared dead. Incarnations follow the
-clock (they begin at the Unix time in seconds), so a restarted member outbids its earlier incarnations without a journal. An
-incarnation far ahead of the clock is refused.
+range, and one of the past is refuted already. Incarnations follow the clock (they begin at the Unix time in seconds), so a
+restarted member outbids its earlier incarnations without a journal. An incarnation far ahead of the clock is refused.
 
 No member is dead before k distinct members say so. Nodes are cheap, so that is not enough (:meth:`Roster.is_dead`): a member with
 a connection to the accused goes by its own ping, and one without counts the accusers' organisations.
 
+A member that was never heard of cannot be accused, as happens when a cluster restarts without it. Each member gives it up by
+itself (:meth:`Roster.give_up_unheard`), and tells nobody.
+
 Small members are often away and hear badly. They do not count towards k, and only the accused heeds their accusations.
 """
 
+import math
 import random
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -37,6 +40,9 @@ one organisation's nodes could fill it, and keep out the others that :meth:`Rost
 
 DEATH_ACCUSERS_MAX = 3
 """The most accusers, and the most organisations among them, that it takes to declare a member dead."""
+
+UNHEARD_MAX_S = 60.0
+"""How long a member waits for another of which none has heard: twice the time that a member gets to start."""
 
 DRAWS = 4
 """How many members are drawn for each one wanted, before all are looked at.
@@ -107,6 +113,8 @@ class Roster:
         self._all: list[RosterEntry] = []
         self._organisations: Mapping[PeerId, str] = {}
         self._organisations_for_death = 2
+        self._alone_s = math.inf
+        """When this member last heard too few others to give an unheard one up; infinite before it has first looked."""
         self.is_small = False
         """True if this member is a small one."""
         self.small_count = 0
@@ -177,6 +185,24 @@ class Roster:
             return entry.direct == "silent"
         accusing = self._organisations_of((*entry.suspects, *entry.deaths))
         return self._organisations.get(self.me, "") in accusing or len(accusing) >= self._organisations_for_death
+
+    def give_up_unheard(self, now_s: float) -> list[RosterEntry]:
+        """Holds the members dead that nobody has heard of for UNHEARD_MAX_S, and returns them.
+
+        Only time counts in which k members were alive, so a member that is cut off keeps waiting.
+        """
+        alive = (not self.is_small) + sum(entry.state is PeerState.ALIVE and not entry.is_small for entry in self)
+        if alive < self.accusers_for_death or now_s < self._alone_s:
+            self._alone_s = now_s
+        unheard = (entry for entry in self if entry.incarnation == 0 and entry.state is PeerState.SUSPECT)
+        given_up = [entry for entry in unheard if now_s - max(self._alone_s, entry.allowed_s) >= UNHEARD_MAX_S]
+        for entry in given_up:
+            entry.state = PeerState.DEAD
+        return given_up
+
+    def wait_anew(self) -> None:
+        """Gives the unheard members their whole time again."""
+        self._alone_s = math.inf
 
     def living(self) -> int:
         """Returns how many members are believed to be up, this one included."""

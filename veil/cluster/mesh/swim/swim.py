@@ -348,6 +348,7 @@ class Swim:
         if self._left:
             return
         self._timers.at(now_s + self.awareness.scale(self._preset.probe_interval_s), self._probe)
+        self._effects += [MemberChange(entry.member()) for entry in self.roster.give_up_unheard(now_s)]
         self._prober.probe_next(now_s)
 
     def _gossip(self, now_s: float) -> None:
@@ -381,6 +382,7 @@ class Swim:
         """Discounts the time for which this process stood still (SIGSTOP, a suspended machine): silence in it proves nothing."""
         self.awareness.add(self._preset.awareness_max)
         self._prober.forget()
+        self.roster.wait_anew()
         for entry in self.roster:
             if entry.suspicion is not None:
                 entry.suspicion.forgive(lateness_s)

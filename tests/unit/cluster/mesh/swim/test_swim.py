@@ -9,6 +9,7 @@ from veil.cluster.mesh.ports import PeerState
 from veil.cluster.mesh.swim import awareness
 from veil.cluster.mesh.swim.preset import LAN, LOCAL
 from veil.cluster.mesh.swim.probing import Prober
+from veil.cluster.mesh.swim.roster import UNHEARD_MAX_S
 from veil.cluster.mesh.swim.swim import Swim
 from veil.errors import LimitExceeded
 
@@ -171,17 +172,54 @@ def test_a_minority_side_declares_nobody_dead(simulate):
     assert {network.seen(alone, other) for other in network.peers[1:]} == {SUSPECT}
 
 
-def test_who_was_never_heard_of_is_suspect_and_never_dies(simulate):
+def restarted_without(network: Network, *away: int) -> None:
+    """All stop, and start again with empty rosters, except those that are ``away``."""
+    network.down.update(network.peers)
+    for number, one in enumerate(network.signatories):
+        if number not in away:
+            network.down.remove(one.peer_id)
+            network.boot(one)
+
+
+def test_who_stays_away_when_all_restart_is_given_up_until_it_speaks(simulate):
     network = simulate(3)
-    network.run(1)
+    restarted_without(network, 2)
+    away = network.peers[2]
+    network.run(UNHEARD_MAX_S - 2)
+    assert network.states(away) == {SUSPECT}
+    network.run(5)
+    assert network.states(away) == {DEAD}
+    assert {(by, of) for _, by, of in network.deaths()} == {(peer, away) for peer in network.peers[:2]}
+    network.down.remove(away)
+    network.boot(network.signatories[2])
+    network.run(2)
+    assert network.states(away) == {ALIVE}
+
+
+def test_who_restarts_alone_gives_nobody_up_and_counts_anew_in_company(simulate):
+    network = simulate(3)
+    restarted_without(network, 1, 2)
+    first, second, away = network.peers
+    network.run(5 * UNHEARD_MAX_S)
+    assert {network.seen(first, second), network.seen(first, away)} == {SUSPECT}
+    network.down.remove(second)
+    network.boot(network.signatories[1])
+    network.run(UNHEARD_MAX_S - 10)
+    assert network.states(away) == {SUSPECT}
+    network.run(20)
+    assert network.states(away) == {DEAD}
+
+
+def test_who_is_registered_late_has_its_whole_time_to_start(simulate):
+    network = simulate(3)
+    network.run(2 * UNHEARD_MAX_S)
     stranger = bytes(31) + b"\x01"
     for peer in network.peers:
         network.carry_out(peer, network.swims[peer].allow([*network.peers, stranger], network.now_s))
     network.swims[stranger] = network.swims[network.peers[0]]
     network.down.add(stranger)
-    network.run(60)
+    network.run(UNHEARD_MAX_S - 1)
     assert {network.seen(peer, stranger) for peer in network.peers} == {SUSPECT}
-    assert network.deaths() == []
 
 
 def test_frames_of_the_unregistered_are_not_answered(simulate):
