@@ -94,3 +94,4 @@ ONE_WRITER = ReleaseFeature((0, 10, 0))  # during a standstill one machine of it
 DIVIDED_POWER = ReleaseFeature((0, 10, 0))  # up to three machines of an organisation validate, and share its power
 OWN_CHAIN_KEYS = ReleaseFeature((0, 10, 0))  # CometBFT connects with a key of its own, and does not get the peer key
 RESTRICTIONS = ReleaseFeature((0, 10, 0))  # an owner narrows a Namespace's lists while the chain stands
+WORK_AT_HOME = ReleaseFeature((0, 10, 0))  # the owner's nodes get offers without a round, and keys from home nodes
