@@ -1,7 +1,7 @@
 """These ports say what the API needs of the rest of the node: a way to write chain-held objects, logs, commands, audits."""
 
-from collections.abc import AsyncIterator, Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from veil.base.types import LogOptions, Obj
@@ -92,6 +92,17 @@ class ObjectWriter(Protocol):
         Raises Conflict (the node is not in a state for that), Forbidden (another operator's), Unavailable.
         """
         ...
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KnownOrganisations:
+    """Holds what the chain says of the organisations' names, and of whom the node's own organisation trusts."""
+
+    accounts: Mapping[str, str] = field(default_factory=dict)
+    """The account of each organisation that has a name, by that name."""
+    first_namespace: str = ""
+    trusted: tuple[str, ...] = ()
+    """The accounts that ``first_namespace`` lists, and that a new namespace inherits; none for all."""
 
 
 class Drainer(Protocol):

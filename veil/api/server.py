@@ -128,7 +128,15 @@ class ApiServer:
         return Backend(
             caller=caller,
             sources=sources,
-            verbs=Verbs(sources.store, sources.writer, sources.clock, sources.random, sources.extensions, self._roles),
+            verbs=Verbs(
+                sources.store,
+                sources.writer,
+                sources.clock,
+                sources.random,
+                sources.extensions,
+                self._roles,
+                known_organisations=sources.known_organisations,
+            ),
             restarts=self._restarts,
             evictions=PodEvictions(sources.store, sources.drainer, sources.clock),
             closing=self._closing.next,

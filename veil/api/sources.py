@@ -8,7 +8,7 @@ from veil.api.extension import ApiExtension
 from veil.api.fits.ports import TrialTerms
 from veil.api.kubernetes.use import UseSource
 from veil.api.overview import DatasetSource, OverviewSource, UsageSource
-from veil.api.ports import Auditor, Drainer, ExecSource, LendingSource, LogSource, ObjectWriter, UplinkSource
+from veil.api.ports import Auditor, Drainer, ExecSource, KnownOrganisations, LendingSource, LogSource, ObjectWriter, UplinkSource
 from veil.api.rounds import RoundSource
 from veil.api.signin.sign_ins import SignIns
 from veil.api.timelock_queue import ScheduleSource
@@ -49,6 +49,7 @@ class ApiSources:
     role_book: Callable[[], RoleBook | None] = lambda: None
     organisation: Callable[[], str] = str
     """Returns the name of the node's organisation."""
+    known_organisations: Callable[[], KnownOrganisations] = KnownOrganisations
     lacks: Callable[[], Sequence[str]] = tuple
     """Returns what the node needs to do its work and does not have, one line each."""
     is_outdated: Callable[[], bool] = bool

@@ -17,6 +17,8 @@ CORRECTED: Entries = {
             ("volumes[].secret.files", "(name)", r"^(?!/)(?!(.*/)?\.\.?(/|$)).*[^/]$"),
         )
     },
+    # A Namespace can list an organisation by its name. Every account stays valid, and the API shows only accounts.
+    Name("schemas", "Namespace.spec.organisations", "[]"): {"pattern": "^(0x[0-9a-fA-F]{40}|[a-z][a-z0-9-]{0,31})$"},
     # A file can also hold the pod's name or namespace.
     **{
         Name("schemas", f"{workload}.spec.template.volumes[].{below}downwardAPI.items[].fieldRef", "fieldPath"): {

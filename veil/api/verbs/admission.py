@@ -14,6 +14,7 @@ from veil.api.validation import (
 )
 from veil.api.verbs.chain_checks import validated
 from veil.api.verbs.context import Warnings, Write, WriteContext
+from veil.api.verbs.namespace_organisations import with_organisations
 from veil.base.types import Obj
 from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
 from veil.model.manifest.kubernetes.pod_rules import check_pod_rules, with_pod_rules
@@ -47,6 +48,7 @@ def admit(context: WriteContext, write: Write, new: Obj) -> CheckedObject:
     writes_chain = kind.anchored and not write.status_only
 
     new = _with_kept_fields(new, live)
+    new = with_organisations(context, new, live)
     new, sealing_warnings = _decide_sealing(context, new, live)
     namespace = new["metadata"].get("namespace", "")
     security = PodSecurity(context.store, context.writer, write.caller, namespace, as_editor=is_marked(new))

@@ -1,12 +1,12 @@
 """These values go through the steps of a write: what the steps work with, what is asked, and what comes of it."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from veil.api.access.role_writes import RoleWrites
 from veil.api.extension import SECRET_KINDS, OwnManagers, WriteHooks
 from veil.api.kinds import Kind
-from veil.api.ports import Caller, ObjectWriter
+from veil.api.ports import Caller, KnownOrganisations, ObjectWriter
 from veil.api.targets import Options
 from veil.base.types import Clock, Obj, Random, rfc3339
 from veil.model.store.objects import ObjectStore
@@ -23,6 +23,7 @@ class WriteContext:
     roles: RoleWrites
     hooks: Sequence[WriteHooks]
     managers: OwnManagers
+    known_organisations: Callable[[], KnownOrganisations]
     clock: Clock
     random: Random
 

@@ -13,6 +13,7 @@ from veil.api.targets import Options, RequestTarget
 from veil.api.verbs import names
 from veil.api.verbs.bodies import SERVERS_METADATA, has_precondition, to_stored
 from veil.api.verbs.context import Write, WriteContext, Written
+from veil.api.verbs.namespace_organisations import with_kept_organisations
 from veil.api.verbs.reading import instance_of, live_object
 from veil.api.verbs.writing import carry_out
 from veil.base.types import Obj
@@ -34,7 +35,8 @@ async def update(context: WriteContext, caller: Caller, target: RequestTarget, b
     options = replace(options, compares=has_precondition(body))
     if target.kind == BARE_POD and (instance := instance_of(context.store, target)) is not None:
         body = _without_node(body, served(caller, POD, instance, context.store))
-    return await replace_live(context, caller, target, live, to_stored(target.kind, body), options)
+    new = with_kept_organisations(context, to_stored(target.kind, body), live)
+    return await replace_live(context, caller, target, live, new, options)
 
 
 async def replace_live(

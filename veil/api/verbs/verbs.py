@@ -1,12 +1,12 @@
 """The routes call the six verbs here. A change begins again from the stored object if another write overtakes it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
 
 from veil.api.access.role_writes import RoleWrites
 from veil.api.extension import ApiExtension
-from veil.api.ports import Caller, ObjectWriter
+from veil.api.ports import Caller, KnownOrganisations, ObjectWriter
 from veil.api.targets import Options, RequestTarget
 from veil.api.verbs import creating, deleting, listing, patching, reading, replacing
 from veil.api.verbs.context import WriteContext, Written
@@ -28,6 +28,8 @@ class Verbs:
         random: Random,
         extensions: Sequence[ApiExtension],
         roles: RoleWrites | None = None,
+        *,
+        known_organisations: Callable[[], KnownOrganisations] = KnownOrganisations,
     ) -> None:
         self._store = store
         self._context = WriteContext(
@@ -36,6 +38,7 @@ class Verbs:
             roles=roles or RoleWrites(store=store, clock=clock, random=random),
             hooks=[extension.writes for extension in extensions],
             managers={name: drop for extension in extensions for name, drop in extension.managers.items()},
+            known_organisations=known_organisations,
             clock=clock,
             random=random,
         )

@@ -56,7 +56,13 @@ class RolesCapability(Capability):
 
     def extend_api(self, sources: ApiSources) -> ApiSources:
         authorizer = Authorizer(self._in_effect, self._organisation.refusal)
-        return replace(sources, authorizer=authorizer, role_book=self._book, organisation=self._organisation.name)
+        return replace(
+            sources,
+            authorizer=authorizer,
+            role_book=self._book,
+            organisation=self._organisation.name,
+            known_organisations=self._organisation.known_organisations,
+        )
 
     async def _sync(self) -> None:
         self._book()

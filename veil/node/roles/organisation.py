@@ -3,9 +3,12 @@
 from collections.abc import Callable
 
 from veil.api.kinds import KINDS as SERVED
-from veil.base.types import Address, PeerId
+from veil.api.ports import KnownOrganisations
+from veil.base.types import Address, PeerId, namespace_of
 from veil.cluster.chain.records import Right
+from veil.model.manifest.values.organisations import as_texts
 from veil.model.store.envelopes import envelope_of
+from veil.model.store.organisations import organisations_of_namespace
 from veil.model.store.projection import Projection
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.objects import KINDS, namespace_id, object_id
@@ -47,6 +50,28 @@ class OwnOrganisation:
         members = self._projection.members().values()
         peers = {node.peer for node in members if node.confirmed_operator and self._access.common_account(node.operator) == own}
         return peers - {self._peer}
+
+    def known_organisations(self) -> KnownOrganisations:
+        accounts = {row.name: row.id for row in self._projection.organisations() if row.name and not row.witness}
+        first = self._first_namespace()
+        trusted = organisations_of_namespace(self._projection, namespace_id(first)) if first else ()
+        return KnownOrganisations(accounts=accounts, first_namespace=first, trusted=tuple(as_texts(trusted)))
+
+    def _first_namespace(self) -> str:
+        """Returns the own namespace that has the organisation's name, or else the oldest own one: a name can change.
+
+        An organisation without a name has none, because no founding command has asked it whom it trusts.
+        """
+        node = self._projection.node(self._peer)
+        if node is None or not node.organisation_name:
+            return ""
+        created_s = {}
+        for row in self._projection.objects(KINDS["Namespace"]):
+            if self._operator in self._access.confirmed_owners(namespace_of(row.object_id)) and (envelope := envelope_of(row)):
+                created_s[envelope.name] = self._projection.begun_s(row.kind, row.object_id)
+        if node.organisation_name in created_s:
+            return node.organisation_name
+        return min(sorted(created_s), key=created_s.__getitem__, default="")
 
     def life_of(self, namespace: str) -> bytes | None:
         """Returns what tells the namespace apart from others that had its name; None if there is none."""

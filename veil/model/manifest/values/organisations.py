@@ -6,6 +6,8 @@ from veil.base.types import Obj
 
 FIELD = "organisations"
 ANNOTATION = "veil.dev/organisations"
+ALL = "all"
+"""As the only entry of a Namespace's list, it stands for every organisation. The Namespace is stored without a list."""
 
 
 def workload_spec(obj: Obj) -> Obj:
