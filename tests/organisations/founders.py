@@ -86,17 +86,17 @@ class Founders:
         return re.findall(r"^veil join (\w+)$", await self.types(one, heading, page=page, NAME=name).ends(), re.M)[0]
 
     async def admit(self, joining: Terminal, name: str, *approvers: Operator) -> None:
-        """The telephone call."""
+        """The telephone call. The joiner then confirms the words, and a new organisation trusts all."""
         words = await joining.shows(r"words: (.+)\n")
         for one in approvers:
             assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
-        os.write(joining.keyboard, b"y\n")
+        os.write(joining.keyboard, b"y\n\n")
 
     async def found_three(self) -> None:
         """The first three operators found a cluster, and accept every default."""
         clinic, lab, city, *_ = self.organisations.operators
         machine_answers = "\n\n"
-        await self.types(clinic, "1. Found", "\n\n" + machine_answers).ends()
+        await self.types(clinic, "1. Found", "\n\n" + machine_answers + "all\n").ends()
         second = self.types(lab, "3. Join", machine_answers, LINE=await self.invites(clinic, "lab"))
         third = self.types(city, "3. Join", machine_answers, LINE=await self.invites(clinic, "city"))
         await self.admit(second, "lab", clinic)

@@ -112,7 +112,7 @@ async def _outside(founders: Founders) -> None:
     await chain.fund(await killed.shows(r"or more to (0x\w{40})"))
     await killed.shows("has ether")
     killed.kill()
-    founding = founders.types(a, "On an outside", RPC=chain.url)
+    founding = founders.types(a, "On an outside", "clinic\n", RPC=chain.url)
     await chain.fund(await founding.shows(r"or more to (0x\w{40})"))
     await founding.ends()
 
@@ -129,3 +129,6 @@ async def _outside(founders: Founders) -> None:
     assert (await b.types("test -e $VEIL_DIR/reserve.json")).code == 0, "the killed command's setting holds"
     status = await founders.status(b, lambda status: "gpu-1" in status["organisations"][0]["nodes"], "it has joined")
     assert [(one["name"], one["nodes"]) for one in status["organisations"]] == [("clinic", ["clinic", "gpu-1"])]
+    project = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "project"}}
+    inherited = await b.types(f"echo '{json.dumps(project)}' | veil apply -f -; {SPEC.replace('city', 'project')}")
+    assert status["organisations"][0]["id"] in inherited.out, inherited.err

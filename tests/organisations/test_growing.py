@@ -41,7 +41,7 @@ async def _grow(founders: Founders, booted: BootedMachine) -> None:
     a, b, c, d, *_ = founders.organisations.operators
     await founders.have_machines(b, c, d)
     booted.boot()
-    assert "protects:" in await founders.types(a, "1. Found", "2\nsmall\n\n\n").ends()
+    assert "protects:" in await founders.types(a, "1. Found", "2\nsmall\n\n\nall\n").ends()
     booted.cut_power()
     booted.boot()
     await founders.status(a, lambda status: status["survives"] and not status["chain"]["stopped"], "the services are back")

@@ -64,7 +64,7 @@ class Year:
         defaults = "\n\n"
         self.sites += [await self.new_site(name, programs) for name in ORGANISATIONS]
         founders, operators = self.founders, [site.operator for site in self.sites]
-        await founders.types(operators[0], "1. Found", "\n\n" + defaults).ends()
+        await founders.types(operators[0], "1. Found", "\n\n" + defaults + "\n").ends()
         for number, name in enumerate(ORGANISATIONS[1:], start=1):
             joining = founders.types(operators[number], "3. Join", defaults, LINE=await founders.invites(operators[0], name))
             await founders.admit(joining, name, *operators[:number])

@@ -46,6 +46,8 @@ def found(
 
     The command asks for what is missing, checks the machine, starts a chain and the node as services, and makes a namespace and
     a kubeconfig. Run it again after an interruption. Then invite the other founders with `veil invite`.
+
+    On a terminal, it asks which organisations may run your workloads. Without one, all may.
     """
     from veil.cli.founding.machine import NewMachine
     from veil.cli.founding.report import print_report

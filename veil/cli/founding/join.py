@@ -44,6 +44,8 @@ def join(
 
     The command checks the machine, sends a request and prints six words. Read them to the members by telephone, who type them
     into `veil approve`. The command then starts the services. Run it again after an interruption.
+
+    On a terminal, it asks a new organisation which organisations may run its workloads. Without one, all may.
     """
     from msgspec import structs
 

@@ -5,7 +5,7 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address
@@ -21,7 +21,9 @@ from veil.base.settings.node import NodeSettings, settings_by_variable
 from veil.base.types import Address
 from veil.cli.dev_cluster.steps import Steps
 from veil.cli.diagnosis.local_checks import runtime_findings
+from veil.cli.founding.questions import is_attended
 from veil.cli.founding.report import own_node, unmet
+from veil.cli.founding.trust import ask_trusted
 from veil.cli.node_backup.restoring import is_half_restored
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
@@ -36,6 +38,7 @@ from veil.client.kinds import CORE_NAMESPACES, NODES
 from veil.cluster.chain.endpoints.endpoint import reach
 from veil.cluster.chain.endpoints.failover import Endpoints
 from veil.cluster.chain.governance.deploy import NOWHERE
+from veil.cluster.chain.organisations.records import read_organisations
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.chain.records import organisation_role
 from veil.cluster.chain.transactions.signer import LocalSigner
@@ -48,6 +51,7 @@ from veil.cluster.mesh.loopback import is_dev_machine, listen_host
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
 from veil.host.lending.stored import FILE as TERMS_FILE
 from veil.host.lending.terms import Terms
+from veil.model.manifest.values.organisations import FIELD as ORGANISATIONS
 from veil.model.wire.objects import namespace_id
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.founding import reception
@@ -260,9 +264,10 @@ class NewMachine:
         """Makes the organisation's namespace if that is missing, and a kubeconfig for it."""
         name = self.answers.organisation
         cluster = self.answers.charter.cluster
+        trusted = await self._ask_trusted()
 
         async def attempt() -> str:
-            is_own = self.kind is JoinKind.NODE or await self._complete_namespace()
+            is_own = self.kind is JoinKind.NODE or await self._complete_namespace(trusted)
             config = kubeconfig.load(self.directory / "api" / "kubeconfig")
             config = replace(config, namespace=name) if is_own else config
             replace_file(self.directory / "kubeconfig", kubeconfig.dump({cluster: config}, cluster).encode())
@@ -274,7 +279,22 @@ class NewMachine:
         # Another member has to take a copy of the namespace, and a node that has just started may not have met one.
         await self.until(f"namespace {name}, and a kubeconfig for it", attempt, self._services.log_hint("node"))
 
-    async def _complete_namespace(self) -> bool:
+    async def _ask_trusted(self) -> list[str]:
+        """Returns the organisations that a new namespace is to list; none for all, or if there is nothing to ask.
+
+        Only the Namespace keeps the answer, so a run that ends before that exists asks again.
+        """
+        name = self.answers.organisation
+        if self.kind is JoinKind.NODE or not is_attended():
+            return []
+        async with administration.registry(self.directory, None) as chain:
+            owner, _ = await chain.read("ownerOf", namespace_id(name))
+            if owner != NOWHERE:
+                return []
+            members = [row.name for row in await read_organisations(chain) if row.name and not row.witness]
+        return ask_trusted(name, members)
+
+    async def _complete_namespace(self, trusted: Sequence[str] = ()) -> bool:
         """Makes the namespace or its list of home nodes, if missing. Returns True if the namespace is the organisation's.
 
         It asks the registry, because a restored node shows the namespace only later.
@@ -285,8 +305,9 @@ class NewMachine:
             owner, role = await chain.read("ownerOf", namespace_id(name))
             if owner == NOWHERE:
                 namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: AUTOMATIC}}}
-                with self._client() as client:
-                    client.apply(CORE_NAMESPACES, namespace, manager="veil-founding")
+                spec = {ORGANISATIONS: list(trusted)} if trusted else {}
+                with self._client() as client:  # an apply would own the list, and conflict with the organisation's manifests
+                    client.create(CORE_NAMESPACES, {**namespace, "spec": spec})
                 return True
             organisation = await chain.organisation_of(chain.operator)
             if role != organisation_role(organisation):
