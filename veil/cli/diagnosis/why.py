@@ -313,8 +313,25 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
             notes=(*apart_notes(placement, nodes), *organisation_notes, *leave_notes(placement, owner, nodes))
         )
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED, Cause.BUDGET_SPENT):
-        return with_node_notes(diagnosis, client.list(NODES)["items"])
+        diagnosis = with_node_notes(diagnosis, client.list(NODES)["items"])
+    if diagnosis.reason == "EpochMissing":
+        return diagnosis._replace(notes=(*_founder_notes(client), *diagnosis.notes))
     return diagnosis
+
+
+def _founder_notes(client: "BlockingClient") -> Iterator[str]:
+    """Yields for whom the first keys wait; nothing for a role that may not read the cluster's overview."""
+    from veil.client.kinds import NODES
+    from veil.client.requests import Call
+    from veil.errors import Forbidden, NotFound
+    from veil.node.founding.report import awaited_founders
+
+    try:
+        report = client.send(Call(method="GET", path=f"{NODES.prefix}/overview"))
+    except (Forbidden, NotFound):
+        return
+    if awaited := awaited_founders(report):
+        yield f"the first keys wait for {awaited} to join"
 
 
 def _with_way_out(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:

@@ -20,7 +20,16 @@ from veil.model.manifest.values.conditions import StatusCondition, conditions_of
 from veil.model.manifest.values.standstill import standstill_condition
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.founding.answers import members_answers, read_answers
-from veil.node.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
+from veil.node.founding.report import (
+    add_chain,
+    add_invitations,
+    add_keys,
+    add_members,
+    add_survival,
+    advice_for,
+    awaited_founders,
+    empty_report,
+)
 from veil.node.founding.survival import TWO_ORGANISATIONS
 
 NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")
@@ -115,7 +124,7 @@ def _fields(report: Obj) -> Iterator[tuple[str, object]]:
     if keys := report["keys"]:
         yield "keys", f"epoch {keys['epoch']}; {keys['threshold']} of {keys['members']} members decrypt together"
     elif report["survives"]:
-        yield "keys", when_keys_come(len(report["organisations"]), report["founders"])
+        yield "keys", when_keys_come(report)
     if (len(report["organisations"]) if keys else report["founders"]) == 2:
         yield "protects", TWO_ORGANISATIONS
     yield "survives", report["survives"]
@@ -131,9 +140,11 @@ def _signing(chain: Obj) -> str:
     return f"{text}, with a power of {sum(signing)} of {sum(powers)}, and it needs {chain['neededPower']}"
 
 
-def when_keys_come(joined: int, founders: int) -> str:
-    if not founders:
+def when_keys_come(report: Obj) -> str:
+    """Says for whom the first keys wait, and what runs until then."""
+    if not report["founders"]:
         return "none yet"
-    if joined < founders:
-        return f"none yet; the nodes make them when {founders} have joined"
-    return "none yet; all founders have joined, and their nodes make them by themselves. Apply workloads after that"
+    meanwhile = "Your workloads already run on your own machines" if report["worksAtHome"] else "Apply workloads after that"
+    if awaited := awaited_founders(report):
+        return f"none yet; they wait for {awaited} to join. {meanwhile}"
+    return f"none yet; all founders have joined, and their nodes make them by themselves. {meanwhile}"

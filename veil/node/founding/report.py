@@ -10,8 +10,9 @@ from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.programs.user import ROOT_WARNING, runs_as_root
 from veil.cluster.members_chain.status import ValidatorStatus, advice_on, chain_status
 from veil.model.store.readers import ProjectionReader
-from veil.model.wire.compatibility import DIVIDED_POWER
-from veil.model.wire.policy import names_channel
+from veil.model.wire.compatibility import DIVIDED_POWER, WORK_AT_HOME
+from veil.model.wire.peers.key_renewal import FOUNDERS_MIN
+from veil.model.wire.policy import least_version_in, names_channel
 from veil.node.founding.survival import ClusterMachine, borne_losses, second_machine_helps, survival, witness_helps
 
 
@@ -26,6 +27,8 @@ def empty_report(cluster: str, founders: int) -> Obj:
         "founders": founders,
         **parts,
         "keyHolders": [],
+        "invitedFounders": [],
+        "worksAtHome": False,
         "channel": False,
         "survives": [],
         "losses": None,
@@ -68,6 +71,7 @@ def _validator_fields(validator: ValidatorStatus) -> Obj:
 def add_members(report: Obj, projection: ProjectionReader) -> None:
     nodes = projection.members().values()
     report["channel"] = names_channel(projection.policy())
+    report["worksAtHome"] = WORK_AT_HOME.is_in(least_version_in(projection.policy()))
     report["witnesses"] = [row.display_name for row in projection.organisations() if row.witness]
     report["smallMembers"] = sorted(node.name for node in nodes if node.is_small)
     report["organisations"] = []
@@ -99,11 +103,30 @@ def invitation_step(report: Obj, one: Invitation) -> str:
 def add_invitations(report: Obj, projection: ProjectionReader, invitations: Sequence[Invitation]) -> None:
     """Adds the next steps for open invitations and missing founders. Call :func:`add_members` first."""
     report["next"] += [invitation_step(report, invitation) for invitation in invitations]
-    missing = (
-        report["founders"] - len(report["organisations"]) - sum(invitation.kind == "organisation" for invitation in invitations)
-    )
-    if missing > 0 and projection.active_epoch() is None:
-        report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
+    founders = report["founders"]
+    joined = len(report["organisations"])
+    if joined >= founders or projection.active_epoch() is not None:
+        return
+    report["invitedFounders"] = [invitation.name for invitation in invitations if invitation.kind == "organisation"]
+    if (missing := founders - joined - len(report["invitedFounders"])) > 0:
+        report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {founders} founders")
+    if (fewer := max(joined, FOUNDERS_MIN)) < founders:
+        when = "now" if joined == fewer else "once the second has joined"
+        command = f"veil key renewal on --founders {fewer}"
+        report["next"].append(f"all members, to begin with {fewer} organisations {when}: `{command}` on their first machines")
+
+
+def awaited_founders(report: Obj) -> str:
+    """Returns for whom the first keys wait, as the object of a sentence; empty if they wait for no organisation."""
+    missing = report["founders"] - len(report["organisations"])
+    if missing <= 0 or report["keys"]:
+        return ""
+    invited = report.get("invitedFounders", [])  # a node of release 0.9.0 reports none
+    names = ", ".join(invited)
+    if len(invited) >= missing:
+        return names if len(invited) == missing else f"{missing} of {names}"
+    others = missing - len(invited)
+    return f"{names}{' and ' * bool(names)}{others} more founder{'s' * (others > 1)}"
 
 
 def add_keys(report: Obj, epochs: Iterable[Obj], nodes: Sequence[Obj] = ()) -> None:

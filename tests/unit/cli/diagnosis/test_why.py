@@ -5,6 +5,7 @@ import json
 import re
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -27,8 +28,11 @@ from veil.cli.diagnosis.why import (
     vouch_notes,
     with_node_notes,
 )
+from veil.client.blocking import unix_config
+from veil.client.kubeconfig import write
 from veil.model.rollout.status import withheld_status
 from veil.model.wire.steering import place_of
+from veil.node.founding.report import empty_report
 
 ROOT = Path(__file__).parents[4]
 SOURCES = ("veil/secrecy/placement/reasons.py", "veil/host/agent/status.py", "veil/model/rollout/status.py")
@@ -78,7 +82,7 @@ def test_a_new_reason_would_be_noticed() -> None:
 
 def test_no_words_have_a_figure_and_all_say_what_to_do() -> None:
     for reason, words in EXPLANATIONS.items():
-        assert not re.search(r"\d", words.meaning + words.todo.replace("hello-1-0", "")), reason
+        assert not re.search(r"\d", words.meaning + words.todo.replace("hello-1-0", "").replace("--founders 2", "")), reason
         assert words.meaning.endswith("."), reason
         assert words.todo.endswith("."), reason
 
@@ -205,6 +209,16 @@ async def test_why_a_claim_speaks_of_its_backups(served: FakeNode, veil: Veil) -
     served.store.put({"kind": "PersistentVolumeClaim", "metadata": metadata, "spec": {}})
     out = (await veil("why", "pvc/files")).out
     assert re.findall(r"condition (\w+):", out) == ["Bound", "BackedUp"]
+
+
+async def test_why_names_the_founders_for_whom_the_first_keys_wait(served: FakeNode, veil: Veil, tmp_path: Path) -> None:
+    served.store.put(waiting("hello-1-0", "EpochMissing"))
+    assert "`veil key renewal on --founders 2`" in " ".join((await veil("why", "hello-1-0")).out.split())
+    overview = empty_report("research", 3) | {"organisations": [{}, {}], "invitedFounders": ["city"]}
+    served.give(overview=Mock(report=AsyncMock(return_value=overview)))
+    await served.server.listen_unix(tmp_path / "api")
+    write(tmp_path / "config", {"test": unix_config(tmp_path / "api")}, "test")
+    assert "the first keys wait for city to join" in (await veil("why", "hello-1-0")).out
 
 
 async def test_what_needs_the_user_comes_first(served: FakeNode, veil: Veil) -> None:

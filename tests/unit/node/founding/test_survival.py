@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from veil.base.types import Obj
-from veil.cli.founding.report import cordon_steps, when_keys_come
+from veil.cli.founding.report import cordon_steps
 from veil.node.founding.report import add_keys, add_survival, advice_for, empty_report
 from veil.node.founding.survival import ClusterMachine, borne_losses, second_machine_helps, witness_helps
 
@@ -136,8 +136,3 @@ def test_a_cordoned_node_has_a_next_step() -> None:
     (step,) = cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Cordoned"}})
     assert "`veil node uncordon lab`" in step
     assert cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Active"}}) == cordon_steps({}) == []
-
-
-def test_the_keys_wait_for_founders_only_while_one_is_missing() -> None:
-    assert when_keys_come(2, 3).endswith("when 3 have joined")
-    assert "all founders have joined" in when_keys_come(3, 3)
