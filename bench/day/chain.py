@@ -111,6 +111,9 @@ class SharedChain:
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]:
         raise NotImplementedError("the simulation wakes the nodes itself")
 
+    def active_epoch(self) -> None:
+        raise NotImplementedError("only work at home asks, and the day has none")
+
     def key_epoch(self) -> KeyEpoch:
         return self._key_epoch
 

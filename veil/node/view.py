@@ -10,7 +10,7 @@ from veil.cluster.chain.records import ASK_FREELY, role_id
 from veil.errors import WireInvalid
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.projection import Projection
-from veil.model.store.rows import Announced, LogRow, NodeRows, ObjectRow
+from veil.model.store.rows import Announced, EpochRow, LogRow, NodeRows, ObjectRow
 from veil.model.store.weakening import limits_in
 from veil.model.wire import compatibility
 from veil.model.wire.compatibility import release_of, version_text
@@ -91,6 +91,9 @@ class NodeView:
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]:
         return self._projection.subscribe(callback)
 
+    def active_epoch(self) -> EpochRow | None:
+        return self._projection.active_epoch()
+
     def key_epoch(self) -> KeyEpoch | None:
         return self._key_epoch()
 
@@ -117,7 +120,9 @@ class NodeView:
         waiting = {row.key.decode() for row in self._projection.notices() if row.what is Announced.ASK_FREELY}
         free = not (accounts - waiting).isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
         counted = accounts if compatibility.ORGANISATIONS.is_in(self.policy().least_version) else ()
-        return Asker(accounts, free=free, organisations=frozenset(map(self._projection.organisation_of, counted)))
+        organisations = frozenset(map(self._projection.organisation_of, counted))
+        in_lists = self.access.owner_in_lists(namespace_of(object_id))
+        return Asker(accounts, free=free, organisations=organisations, in_lists=in_lists)
 
     def names(self, workload: ObjectId) -> tuple[str, str]:
         """Returns the names of the workload's namespace and of the workload; empty while the registry does not have it."""

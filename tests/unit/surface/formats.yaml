@@ -276,6 +276,9 @@ messages:
     veil/takeover-key-request.1: "0.8.0"
     veil/offered-places.1: "0.8.0"
     veil/pool-wanted.1: "0.8.0"
+    veil/home-offer.1: "0.10.0"
+    veil/home-countersign.1: "0.10.0"
+    veil/home-key-request.1: "0.10.0"
   requests between nodes:
     veil/chain-calls.1: "0.9.0"
     veil/chain-source.1: "0.9.0"

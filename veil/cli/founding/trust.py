@@ -7,7 +7,7 @@ import click
 from veil.client.command_line.output import print_error
 from veil.errors import InvalidInput, did_you_mean
 from veil.model.manifest.values.organisations import ALL, FIELD
-from veil.model.wire.objects import ORGANISATIONS_MAX
+from veil.model.wire.steering import ORGANISATIONS_MAX
 
 QUESTION = f"Which organisations may run your workloads (names with commas, or {ALL})"
 

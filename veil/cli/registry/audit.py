@@ -49,7 +49,7 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
     result follows from it.
 
     Without a round, `takeover` confirms that the replica took over a place that its node had, and that was left to it. Audit
-    the append that it names, too.
+    the append that it names, too. `home` confirms that a node which got an offer without a decision is the owner's.
 
     Nodes keep transcripts for 24 hours by default (`veil policy set --transcript-retention-s`). After that, only the record on
     the chain can be checked. After a key rotation, the decryption cannot be checked.
@@ -133,6 +133,8 @@ def _verdict(answer: dict[str, Any]) -> str:
     evaluation_note = ", evaluated again" if answer["reevaluated"] else "; ask a member of the committee to evaluate it again"
     if any(check["check"] == "takeover" for check in answer["checks"]):
         evaluation_note = "; it took over a place, so there is no decision to evaluate"
+    if any(check["check"] == "home" for check in answer["checks"]):
+        evaluation_note = "; it went to a node of its owner, so there is no decision to evaluate"
     unchecked = "" if answer.get("checked", True) else "; the decryption cannot be checked (DecryptionUnchecked)"
     return click.style(f"all agrees{evaluation_note}{unchecked}", fg="green")
 

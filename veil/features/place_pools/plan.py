@@ -83,7 +83,7 @@ def envelope_for(workloads: Sequence[WaitingWorkload], uid: bytes) -> Envelope:
         tolerations=first.tolerations,
         runtime_class=first.runtime_class,
         vouched_labels=first.vouched_labels,
-        organisations=first.organisations,
+        organisations=first.listed_organisations,
     )
 
 

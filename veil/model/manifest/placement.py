@@ -55,7 +55,7 @@ def with_rules(spec: Obj, envelope: Envelope) -> Obj:
     apart = [rule(entry.by, entry.max_skew, preferred=entry.preferred) for entry in envelope.apart]
     terms = [{"matchExpressions": [_expression(test) for test in term]} for term in envelope.node_affinity]
     placement = spec["placement"] | _without_empty(
-        apart=apart, nodeAffinity=terms, organisations=organisations.as_texts(envelope.organisations)
+        apart=apart, nodeAffinity=terms, organisations=organisations.as_texts(envelope.listed_organisations)
     )
     return spec | _without_empty(together=envelope.together, trial=envelope.trial) | {"placement": placement}
 

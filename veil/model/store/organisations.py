@@ -22,7 +22,7 @@ def organisations_for(chain: _Chain, workload: Envelope, *, before: float = math
 
     The namespace counts only if it was last written before the block ``before``.
     """
-    return workload.organisations or organisations_of_namespace(chain, namespace_of(workload.object_id), before=before)
+    return workload.listed_organisations or organisations_of_namespace(chain, namespace_of(workload.object_id), before=before)
 
 
 def organisations_of_namespace(chain: _Chain, namespace: NamespaceId, *, before: float = math.inf) -> tuple[bytes, ...]:
@@ -44,3 +44,8 @@ def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:
     if node is None or node.confirmed_operator is None:
         return False
     return any(f"0x{account.hex()}" in (node.operator.lower(), node.organisation.lower()) for account in organisations)
+
+
+def names_only(organisations: Collection[bytes], accounts: Collection[str]) -> bool:
+    """True if there is a list, and it has nothing but some of ``accounts``."""
+    return bool(organisations) and {f"0x{account.hex()}" for account in organisations} <= set(map(str.lower, accounts))

@@ -23,7 +23,7 @@ from veil.model.wire.needs import ContainerResources, GpuWish, MachineNeeds
 from veil.model.wire.offers import runtime_labels
 from veil.model.wire.placement_rules import APART_RULES_MAX, Apart, NodeAffinity
 from veil.model.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt
-from veil.model.wire.steering import PLACE_CHARS, Steering
+from veil.model.wire.steering import ORGANISATIONS_MAX, PLACE_CHARS, Account, Steering
 
 ENVELOPE_MAX_BYTES = 512
 """How many bytes the registry accepts for an envelope in an event."""
@@ -33,11 +33,8 @@ ENVELOPES_REMEMBERED = 16384
 BODY_MAX_BYTES = 256 * 1024
 NAME_MAX_CHARS = 63
 REPLICAS_MAX = 1000
-ORGANISATIONS_MAX = 8
-"""How many organisations an envelope can name; each takes 21 of its bytes."""
 
 Name = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS)]
-_Account = Annotated[bytes, Meta(min_length=20, max_length=20)]
 
 KINDS: dict[str, int] = {
     "Namespace": 1,
@@ -141,13 +138,20 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     node_affinity: NodeAffinity = field(default=(), name="!affinity")
     datasets: Annotated[tuple[Tag, ...], Meta(max_length=DATASETS_PER_TEMPLATE_MAX)] = field(default=(), name="!datasets")
     """The digests of the datasets that the template mounts (:mod:`veil.model.wire.datasets`)."""
-    organisations: Annotated[tuple[_Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
+    organisations: Annotated[tuple[Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
     """Only nodes of these organisations may run a workload.
 
     A Namespace's are its workloads' default (:mod:`veil.model.store.organisations`).
     """
     name_key: Annotated[bytes, Meta(max_length=16)] = field(default=b"", name="!names")
     """The fingerprint of a Namespace's name key; empty if its objects' names are public (:mod:`veil.model.wire.aliases`)."""
+    unshared: bool = field(default=False, name="!u")
+    """True if the sealed parts hold no shares for a committee: only home nodes have their keys, until a demand adds shares."""
+
+    @property
+    def listed_organisations(self) -> tuple[bytes, ...]:
+        """Returns the organisations that the object names now."""
+        return self.steering.organisations or self.organisations
 
     @property
     def object_id(self) -> ObjectId:

@@ -32,6 +32,11 @@ For a StatefulSet, the length says how many characters of the claim's name are t
 claim of the same name. The rest follows from the claim's own name, so a claim cannot point to the data of another name.
 """
 
+ORGANISATIONS_MAX = 8
+"""How many organisations an envelope can name; each takes 21 of its bytes."""
+
+Account = Annotated[bytes, Meta(min_length=20, max_length=20)]
+
 DELETION_GRACE_MAX_S = 3600
 """How long a grace period a node gives a container at most."""
 
@@ -62,6 +67,8 @@ class Steering(ExtensibleMessage, frozen=True):
     """True if the replicas end by themselves, and a coordinator can tell that neither by the template nor by ``parallelism``."""
     by_claims: bool = False
     """True if each replica waits for its PersistentVolumeClaims, and mounts the directories that they name."""
+    organisations: Annotated[tuple[Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
+    """The workload's list of organisations once it was widened. The envelope keeps the first list, and so its template."""
     claims_end_with_workload: bool = field(default=False, name="ends_claims")
     claims_end_with_replica: bool = field(default=False, name="scales_claims")
     places: Places = ()

@@ -36,7 +36,7 @@ from veil.model.wire.merkle import leaf_hash
 from veil.model.wire.objects import KINDS, Envelope
 from veil.model.wire.peers.containers import ContainerReport
 from veil.model.wire.peers.status import StatusDetails
-from veil.model.wire.placement.rounds import AnyBound, Bound, InstanceStatus
+from veil.model.wire.placement.rounds import AnyBound, Bound, InstanceStatus, Leaf
 from veil.model.wire.steering import SHORT_PLACE_CHARS
 from veil.node.instances import once
 from veil.node.instances.containers import carry_over_containers, container_status
@@ -51,6 +51,7 @@ from veil.node.view import NodeView
 from veil.secrecy.access.departed import owner_has_departed
 from veil.secrecy.objects.metadata.notes import with_pod_notes
 from veil.secrecy.placement.holder import Holder
+from veil.secrecy.placement.log.takeovers import has_no_round
 from veil.secrecy.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
 from veil.secrecy.placement.settings import LAN, PlacementSettings
 
@@ -612,14 +613,14 @@ class InstanceReports:
             if isinstance(bound, Bound):
                 fields["placement"] |= {"sequence": bound.sequence, "root": bound.root.hex()}
         placed_by = "" if bound is None else "Appended" if isinstance(bound, Bound) else "Countersigned"
-        agreed = None if bound is None else bound.leaf.checked
         fields["conditions"] = instance_conditions(
-            status, placed_by, before.get("conditions", []), self._clock.now_s(), agreed=agreed
+            status, placed_by, before.get("conditions", []), self._clock.now_s(), leaf=bound.leaf if bound else None
         )
         return fields
 
 
 _CHECKED = ("QuorumAgreed", "")
+_NO_DECISION = ("NoDecision", "it went to a node of its owner or took over a place, so nothing was decrypted")
 _UNCHECKED = (
     "DecryptionUnchecked",
     "only the minimum number of key holders took part, so a wrong partial decryption would go unnoticed",
@@ -643,16 +644,17 @@ def plain_status(status: InstanceStatus, before: Obj) -> Obj:
 
 
 def instance_conditions(
-    status: InstanceStatus, placed_by: str, before: list[StatusCondition], now_s: float, *, agreed: bool | None = None
+    status: InstanceStatus, placed_by: str, before: list[StatusCondition], now_s: float, *, leaf: Leaf | None = None
 ) -> list[StatusCondition]:
-    """Returns an Instance's conditions. ``placed_by`` is empty without a node, and ``agreed`` None without a decision."""
+    """Returns an Instance's conditions. Without a node ``placed_by`` is empty, and there is no ``leaf``."""
     placed = bool(placed_by)
     conditions = [
         ("Placed", placed, placed_by or status.reason or "Pending", "" if placed else status.message),
         ("Ready", status.ready, status.reason or status.phase, status.message),
     ]
-    if agreed is not None:
-        conditions.append(("DecryptionChecked", agreed, *(_CHECKED if agreed else _UNCHECKED)))
+    if leaf is not None:
+        checked = _NO_DECISION if has_no_round(leaf) else _CHECKED
+        conditions.append(("DecryptionChecked", leaf.checked, *(checked if leaf.checked else _UNCHECKED)))
     return [new_condition(*condition, before=before, now=rfc3339(status.observed_s or now_s)) for condition in conditions]
 
 

@@ -151,6 +151,7 @@ def _placement(
             next_epoch=lambda: keys.epochs.next_parts,
             has_read_chain=lambda: state.follower.caught_up,
             chain_is_live=lambda: state.follower.is_live,
+            adopted_key=state.contents.lent_key,
             chain_stands=lambda: state.follower.standstill is not None,
             traits=Traits(
                 priority=settings.priority,

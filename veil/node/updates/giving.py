@@ -1,7 +1,7 @@
 """A home node gives a holder the keys to the ConfigMaps and Secrets that its template names.
 
 For the time when it is off, it leaves a *deposit* with each committee member: these keys encrypted, and one share of the key that
-opens them.
+opens them. It leaves none for a workload that home nodes guard: enough members together could open it.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.objects import revisions
 from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.log.leaves import key_of
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload, is_guarded_at_home
 
 log = logging.getLogger(__name__)
 
@@ -115,14 +115,17 @@ class KeyGiver:
         await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
 
     def _workloads(self) -> list[AnchoredWorkload]:
-        """Returns the unfinished workloads of the namespaces that have such objects, and for which this node acts."""
+        """Returns the unfinished workloads that the committee guards, where a namespace has such objects and this node acts."""
         state = self._state
         namespaces = {
             namespace_of(row.object_id) for kind in ("ConfigMap", "Secret") for row in state.projection.objects(KINDS[kind])
         }
         ours = {namespace for namespace in namespaces if state.acting.of(namespace) == self._peer}
         rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
-        return [workload for row in rows if (workload := find_workload(state.view, row.object_id)) and not workload.has_ended]
+        workloads = filter(None, (find_workload(state.view, row.object_id) for row in rows))
+        return [
+            workload for workload in workloads if not (workload.has_ended or is_guarded_at_home(state.view, workload.envelope))
+        ]
 
     async def _deliver(self, member: PeerId, incarnation: int) -> None:
         for deposited in self._deposited.values():

@@ -2,11 +2,12 @@
 
 from collections.abc import Collection
 
-from veil.base.types import Address, NamespaceId, Obj, PeerId, metadata_of, namespace_object_id
+from veil.base.types import Address, NamespaceId, Obj, PeerId, metadata_of, namespace_object_id, namespace_of
 from veil.cluster.chain.records import Right
 from veil.errors import Forbidden
+from veil.model.store.organisations import names_only, organisations_of_namespace
 from veil.model.store.projection import Projection
-from veil.model.wire.objects import KINDS, namespace_id
+from veil.model.wire.objects import KINDS, Envelope, namespace_id
 from veil.secrecy.access.table import READERS, REQUESTS, Content, Extent, Party, content_of, reads
 
 _ASK_A_HOME = "ask one of the namespace's home nodes (homePeers)"
@@ -94,6 +95,11 @@ class Access:
         node = self._projection.node(peer)
         return node is not None and node.confirmed_operator in self.confirmed_owners(namespace)
 
+    def own_nodes(self, namespace: NamespaceId) -> list[PeerId]:
+        """Returns the members for which :meth:`is_own` holds."""
+        owners = self.confirmed_owners(namespace)
+        return [peer for peer, node in self._projection.members().items() if node.confirmed_operator in owners]
+
     def writes(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if the registry would accept a Workload in the namespace from the operator of ``peer``."""
         node = self._projection.node(peer)
@@ -148,3 +154,21 @@ class Access:
         After a hand-over there are none, until the new owner accepts the namespace by setting its home nodes or its rights.
         """
         return frozenset() if self._projection.namespace(namespace).awaits_owner else self.owners(namespace)
+
+    def owner_in_lists(self, namespace: NamespaceId) -> frozenset[Address]:
+        """Returns the accounts by which a list of organisations names the namespace's confirmed owner."""
+        owners = self.confirmed_owners(namespace)
+        return owners.union(map(self.common_account, owners))
+
+    def lists_only_owner(self, namespace: NamespaceId, listed: Collection[bytes]) -> bool:
+        """True if only the owner's nodes may run a workload that names ``listed``. Without any, the namespace's list counts."""
+        return names_only(listed or organisations_of_namespace(self._projection, namespace), self.owner_in_lists(namespace))
+
+    def withholds_shares(self, workload: Envelope) -> bool:
+        """True if no committee may get shares of the workload's keys.
+
+        That also holds while a new owner has not accepted the namespace: nobody has chosen then to let the workload leave.
+        """
+        namespace = namespace_of(workload.object_id)
+        is_owned = bool(self.confirmed_owners(namespace))
+        return workload.unshared and (not is_owned or self.lists_only_owner(namespace, workload.listed_organisations))

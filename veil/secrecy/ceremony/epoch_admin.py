@@ -14,6 +14,7 @@ from veil.model.store.envelopes import demand_in, envelope_of
 from veil.model.store.projection import Projection
 from veil.model.store.rows import EpochRow
 from veil.model.wire.objects import KINDS, demand_id
+from veil.secrecy.access.access import Access
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,10 +52,11 @@ def states(projection: Projection) -> list[EpochState]:
 
 
 def _workloads_to_place(projection: Projection) -> Iterator[tuple[ObjectId, bytes]]:
-    """Yields each workload that is to be placed, and the digest of its sealed resources."""
+    """Yields each workload that needs the committee to be placed, and the digest of its sealed resources."""
+    access = Access(projection)
     for row in projection.objects(KINDS["Workload"]):
         envelope = envelope_of(row) if not row.deleting else None
-        if envelope is not None and envelope.resources:
+        if envelope is not None and envelope.resources and not access.withholds_shares(envelope):
             yield row.object_id, envelope.resources
 
 

@@ -159,6 +159,10 @@ class Contents:
         self._lent |= {digest: (life, key) for digest, key in keys.items()}
         self.lendings += 1
 
+    def lent_key(self, object_id: ObjectId, digest: Digest) -> Secret | None:
+        """Returns the key to an object's part that a home node has given to this node."""
+        return self._lent_key(_PartId(object_id, self._projection.life(object_id).name, digest))
+
     def lent_count(self, envelope: Envelope) -> int:
         """Returns how many of the envelope's sealed parts this node can open with a key that a home node has lent it."""
         parts = (envelope.resources, envelope.template)

@@ -3,6 +3,9 @@
 A demand is missing if its transaction failed after the workload's, or if its epoch came later. A home node, which can read the
 figures, then makes it (:meth:`Demands.complete`, level-triggered). For a later epoch the demand also names the workload's sealed
 parts, shared again to that epoch's committee, so the workload's own generation stays as it is.
+
+An unshared workload gets its first shares in the same way, once another organisation may run it. Until then its demand is blank,
+and is needed only where its owner has several nodes to choose among.
 """
 
 import asyncio
@@ -26,10 +29,11 @@ from veil.model.store.rows import ObjectRow
 from veil.model.wire.codec import decode, sha256
 from veil.model.wire.objects import KINDS, DemandEnvelope, Envelope, SealedPart, demand_id, encode_envelope
 from veil.model.wire.sealed import part_of
+from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.copies import Copies
 from veil.secrecy.objects.resharing import SealedParts, reseal_as_winner, reshare_as_home
-from veil.secrecy.objects.sealing import EpochKeys
+from veil.secrecy.objects.sealing import EpochKeys, blank_demand
 
 log = logging.getLogger(__name__)
 
@@ -64,6 +68,7 @@ class Demands:
         self._projection = projection
         self._copies = copies
         self._acting = acting
+        self._access = Access(projection)
         self._orphans: set[tuple[ObjectId, Generation]] = set()
         """The demands that had no workload at the last sweep."""
 
@@ -161,9 +166,7 @@ class Demands:
         bindings = {
             (binding.object_id, binding.generation): binding for binding in held if binding.state == "bound" and binding.template
         }
-        missing = [
-            (row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if not self._has_demand(row, keys)
-        ]
+        missing = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if self._lacks_demand(row, keys)]
         slots = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only this call fills it
         finished = asyncio.Queue[_NewDemand | None]()
 
@@ -182,11 +185,16 @@ class Demands:
                 group.create_task(make(row, keys))
             return await self._anchor_together(finished, len(missing), group)
 
-    def _has_demand(self, row: ObjectRow, keys: EpochKeys) -> bool:
-        """True if the chain has the demand of the workload's present resources."""
+    def _lacks_demand(self, row: ObjectRow, keys: EpochKeys) -> bool:
+        """True if the workload needs a demand of its present resources in that epoch, and the chain has none."""
         envelope = envelope_of(row)
+        if envelope is None or row.deleting or not envelope.resources:
+            return False
         existing = self.find(row.object_id, keys.epoch)
-        return envelope is not None and existing is not None and existing.resources == envelope.resources
+        is_current = existing is not None and existing.resources == envelope.resources
+        if self._access.withholds_shares(envelope):
+            return not is_current and len(self._access.own_nodes(namespace_of(row.object_id))) > 1
+        return existing is None or not is_current or (envelope.unshared and not existing.shared_resources)
 
     async def _anchor_together(
         self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup
@@ -220,9 +228,10 @@ class Demands:
     async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_NewDemand | None":
         """Makes one demand. Returns None if it is not missing, or if another node is responsible for it."""
         envelope = decode(row.envelope, Envelope)
-        existing = self.find(row.object_id, keys.epoch)
-        if row.deleting or not envelope.resources or (existing is not None and existing.resources == envelope.resources):
+        if not self._lacks_demand(row, keys):
             return None
+        if self._access.withholds_shares(envelope):
+            return await self._make_blank(envelope, keys)
         parts = SealedParts(
             object_id=row.object_id,
             envelope=envelope,
@@ -237,6 +246,8 @@ class Demands:
             reshared = await reseal_as_winner(parts, keys, binding)
         else:
             return None
+        if self._access.withholds_shares(envelope):  # its list was narrowed meanwhile
+            return None
         await self._copies.keep(reshared.contents, parts.homes)
         demand = DemandEnvelope(
             object_id=row.object_id,
@@ -246,7 +257,18 @@ class Demands:
             shared_resources=reshared.digest_of("resources"),
             shared_template=reshared.digest_of("template"),
         )
-        return _NewDemand(demand, replaces=acting_home is not None)
+        return _NewDemand(demand, replaces=acting_home is not None or envelope.unshared)
+
+    async def _make_blank(self, envelope: Envelope, keys: EpochKeys) -> "_NewDemand | None":
+        namespace = namespace_of(envelope.object_id)
+        if self._acting.of(namespace) != self._identity.peer_id:
+            return None
+        content = await blank_demand(envelope.object_id, keys, Digest(envelope.resources))
+        await self._copies.keep([content], self._access.homes(namespace))
+        demand = DemandEnvelope(
+            object_id=envelope.object_id, epoch=keys.epoch, resources=envelope.resources, demand=sha256(content)
+        )
+        return _NewDemand(demand, replaces=False)
 
     async def _fetch_part(self, envelope: Envelope, digest: bytes) -> SealedPart:
         return part_of(await self._mesh.get(Digest(digest)), envelope.object_id)

@@ -1,6 +1,6 @@
 """Makes the bytes of an object's next envelope and annex, in the form that the cluster reads."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -12,6 +12,7 @@ from veil.model.manifest.envelope_room import require_released_room, require_roo
 from veil.model.manifest.kubernetes.once import is_once
 from veil.model.manifest.values import organisations
 from veil.model.manifest.withheld import withheld_from
+from veil.model.store.organisations import organisations_for
 from veil.model.store.projection import Projection
 from veil.model.wire import compatibility
 from veil.model.wire.claims import sealed_size
@@ -39,6 +40,10 @@ class Enveloping:
     def extensible(self) -> bool:
         """True if the cluster reads the extensible forms."""
         return reads_extensible(self._projection.policy())
+
+    def has(self, feature: compatibility.ReleaseFeature) -> bool:
+        """True if the cluster's least version has ``feature``."""
+        return feature.is_in(least_version_in(self._projection.policy()))
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Raises ManifestInvalid if the cluster's envelope form cannot hold the object.
@@ -77,12 +82,25 @@ class Enveloping:
             require_released_room(obj)
 
     def _require(self, feature: compatibility.ReleaseFeature, fields: str) -> None:
-        if not feature.is_in(least_version_in(self._projection.policy())):
+        if not self.has(feature):
             since = feature.version
             raise ManifestInvalid(
                 [FieldError("", f"the cluster allows nodes before {since}, which do not know {fields}")],
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
             )
+
+    def widens(self, before: Envelope, listed: Collection[bytes]) -> bool:
+        """True if a list admits the workload now, and ``listed`` has all of it."""
+        present = organisations_for(self._projection, before)
+        return before.kind == "Workload" and bool(present) and set(present) <= set(listed)
+
+    def with_wider_list(self, envelope: Envelope, before: Envelope) -> Envelope:
+        """Returns a workload's envelope with a widened list in its steering, so that its replicas keep running."""
+        listed = envelope.organisations
+        if listed == before.organisations or not self.has(compatibility.WORK_AT_HOME) or not self.widens(before, listed):
+            return envelope
+        widened = replace(envelope, organisations=before.organisations, steering=replace(envelope.steering, organisations=listed))
+        return widened if _fits(widened) else envelope
 
     def with_size(self, claim: Envelope, size_bytes: int) -> Envelope:
         """Returns a claim's envelope with the size for its node. Without room for it, the size travels with templates alone."""
@@ -94,8 +112,7 @@ class Enveloping:
 
     def _carries_once(self, envelope: Envelope) -> bool:
         """True if the envelope may have ``once``. The record of the work's end has priority if only one of them fits."""
-        is_known = compatibility.SINGLE_RUNS.is_in(least_version_in(self._projection.policy()))
-        return is_known and (envelope.steering.ended is None or _fits(envelope))
+        return self.has(compatibility.SINGLE_RUNS) and (envelope.steering.ended is None or _fits(envelope))
 
     async def write(self, envelope: Envelope, before: Envelope | None) -> WrittenEnvelope:
         """Returns the bytes of ``envelope``, which follows ``before``. Raises InvalidInput, MeshUnavailable, Untrusted.

@@ -1,5 +1,7 @@
 """Seals the secret parts of a workload for an epoch's committee and the home nodes, and encrypts its demand.
 
+A workload can also be sealed *unshared*, for its home nodes alone. Its demand is then blank, or it has none.
+
 The figures are in clear only while these functions run. The results are ciphertexts, and digests of ciphertexts.
 """
 
@@ -17,6 +19,7 @@ from veil.errors import FheUnavailable, LimitExceeded
 from veil.model.manifest.references import Objects
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.forms import write_resources
+from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import BODY_MAX_BYTES, Body, Demand, Resources, SealedPart
 from veil.model.wire.sealed import PAD_BYTES, make_part, new_content_key, share_label
 from veil.secrecy.fhe.ports import Encryptor
@@ -62,6 +65,7 @@ class SealedWorkload:
     demand: bytes | None
     """The encrypted demand; None if this node has no pad yet. :mod:`veil.secrecy.objects.demands` then writes it later."""
     template: bytes | None
+    is_unshared: bool = False
 
     @property
     def contents(self) -> list[bytes]:
@@ -78,23 +82,25 @@ class SealedWorkload:
 
 async def seal_parts(
     parts: ObjectParts,
-    keys: EpochKeys,
+    keys: EpochKeys | None,
     homes: Homes,
     objects: Objects | None = None,
     *,
+    unshared: bool = False,
     extensible: bool = False,
     with_demand: bool = True,
 ) -> SealedWorkload:
     """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
     ``extensible`` chooses the form (:mod:`veil.model.wire.forms`). The demand has the figures as a winner reads them from that
-    form.
+    form. Without ``keys`` the parts are ``unshared``, and there is no demand.
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
     """
     key = new_content_key()
+    sharing = None if unshared else keys
     figures = write_resources(_for_candidates(parts), extensible=extensible)
-    resources = encode(seal_piece(figures, "resources", parts.object_id, keys, homes, key))
+    resources = encode(seal_piece(figures, "resources", parts.object_id, sharing, homes, key))
     template = None
     if parts.template is not None:
         extras = {"objects": objects, "images": parts.images, "aliases": parts.aliases}
@@ -105,16 +111,19 @@ async def seal_parts(
                 f"SEALED_BODY_MAX_BYTES is {SEALED_BODY_MAX_BYTES}",
                 hint="put large files into an image",
             )
-        template = encode(seal_piece(plaintext, "template", parts.object_id, keys, homes, new_content_key()))
+        template = encode(seal_piece(plaintext, "template", parts.object_id, sharing, homes, new_content_key()))
     demand = None
     try:
-        if with_demand:  # it can use up a pad
-            demand = await encrypt_demand(decode(figures, Resources), parts.object_id, keys, sha256(resources), key)
+        if with_demand and sharing is not None:  # it can use up a pad
+            demand = await encrypt_demand(decode(figures, Resources), parts.object_id, sharing, sha256(resources), key)
+        elif with_demand and keys is not None:
+            demand = await blank_demand(parts.object_id, keys, sha256(resources))
     except FheUnavailable as error:
-        if not keys.encryptor.pads_demands:
+        if sharing is not None and not sharing.encryptor.pads_demands:
             raise
         log.info("the demand of %s will be written later: %s", parts.object_id.hex()[:16], error.message)
-    return SealedWorkload(epoch=keys.epoch, resources=resources, demand=demand, template=template)
+    epoch = keys.epoch if keys is not None else Epoch(0)
+    return SealedWorkload(epoch=epoch, resources=resources, demand=demand, template=template, is_unshared=sharing is None)
 
 
 def _for_candidates(parts: ObjectParts) -> Resources:
@@ -134,19 +143,19 @@ def seal_piece(
     plaintext: bytes,
     piece: Literal["resources", "template"],
     object_id: ObjectId,
-    keys: EpochKeys,
+    keys: EpochKeys | None,
     homes: Homes,
     key: Secret,
 ) -> SealedPart:
-    """Seals ``plaintext`` under its own content ``key``: a share for each committee member, the whole key for each home node."""
+    """Seals ``plaintext`` under its own content ``key``: a share for each member of ``keys``, all of it for each home node."""
     return make_part(
         plaintext,
         key,
         piece=piece,
         object_id=object_id,
-        epoch=keys.epoch,
-        threshold=keys.threshold,
-        shares=_seal_shares(key, object_id, piece, homes.life, keys),
+        epoch=keys.epoch if keys else 0,
+        threshold=keys.threshold if keys else 1,
+        shares=_seal_shares(key, object_id, piece, homes.life, keys) if keys else (),
         homes=homes.peers,
         life=homes.life,
     )
@@ -195,12 +204,15 @@ def seal_to_homes(body: Body, piece: Literal["resources", "template"], object_id
             f"{len(plaintext)} bytes have to be sealed, SEALED_BODY_MAX_BYTES is {SEALED_BODY_MAX_BYTES}",
             hint="split it: several GitSources, each with a path of its own, or several ConfigMaps or Secrets",
         )
-    key = new_content_key()
-    return encode(
-        make_part(
-            plaintext, key, piece=piece, object_id=object_id, epoch=0, threshold=1, shares=(), homes=homes.peers, life=homes.life
-        )
-    )
+    return encode(seal_piece(plaintext, piece, object_id, None, homes, new_content_key()))
+
+
+async def blank_demand(object_id: ObjectId, keys: EpochKeys, part: Digest) -> bytes:
+    """Returns the demand of a container that asks for nothing, under a key that is thrown away.
+
+    With it a round chooses among the owner's nodes by the workload's policy, and members who decrypt it together learn nothing.
+    """
+    return await encrypt_demand(Resources(containers={"": ContainerResources()}), object_id, keys, part, new_content_key())
 
 
 async def encrypt_demand(resources: Resources, object_id: ObjectId, keys: EpochKeys, part: Digest, key: Secret) -> bytes:

@@ -29,7 +29,7 @@ from veil.model.wire.aliases import NameKey
 from veil.model.wire.codec import sha256
 from veil.model.wire.compatibility import ReleaseFeature
 from veil.model.wire.objects import KINDS, DemandEnvelope, Envelope, Resources, namespace_id, read_envelope
-from veil.model.wire.policy import least_version_in, seals_by_default
+from veil.model.wire.policy import seals_by_default
 from veil.secrecy.access.access import Access
 from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.announcing import Announcing
@@ -139,7 +139,12 @@ class ChainWriter:
         )
         """The Demand objects, for the node's loop that completes missing ones."""
         self._sealer = WorkloadSealer(
-            keys=lookups.keys, builds=lookups.builds, mesh=mesh, store=store, enveloping=self._enveloping
+            keys=lookups.keys,
+            builds=lookups.builds,
+            mesh=mesh,
+            store=store,
+            enveloping=self._enveloping,
+            access=Access(projection),
         )
         self._encoder = ObjectEncoder(
             chain=chain,
@@ -213,7 +218,7 @@ class ChainWriter:
         return self._projection.names.public_name(kind, namespace, name)
 
     def has(self, feature: ReleaseFeature) -> bool:
-        return feature.is_in(least_version_in(self._projection.policy()))
+        return self._enveloping.has(feature)
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Checks that the stored form has room for an object, see :class:`veil.api.ports.ObjectWriter`."""
@@ -232,7 +237,7 @@ class ChainWriter:
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
 
-        Raises FheUnavailable when something is to be sealed and no epoch is active, MeshUnavailable when no other member can
+        Raises FheUnavailable when an older cluster has no epoch to seal for, MeshUnavailable when no other member can
         keep a copy (nothing is sent then), DeadlineExceeded while it is not known whether the chain accepts it, NotSeenYet when
         the chain has it and this node lags behind.
         """
@@ -374,10 +379,11 @@ class ChainWriter:
             resources=resources,
         )
         readers = self._readers.of_sealed_parts(parts)
-        sealed = await self._sealer.seal_resources(parts, readers)
+        sealed = await self._sealer.seal_resources(parts, envelope.organisations, readers)
         self._announcing.announce_write(parts.object_id)
         await self.copies.keep(sealed.contents, readers.peers)
-        data, _ = await self._enveloping.write(structs.replace(envelope, resources=sealed.resources_digest), None)
+        envelope = structs.replace(envelope, resources=sealed.resources_digest, unshared=sealed.is_unshared)
+        data, _ = await self._enveloping.write(envelope, None)
         await self._anchor(parts, Generation(0), data, sealed, 0)
         self._announcing.announce_block(parts.object_id)
 

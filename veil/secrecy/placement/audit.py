@@ -25,6 +25,7 @@ from veil.errors import (
 from veil.model.store.rows import LogRow
 from veil.model.wire.codec import sha256
 from veil.model.wire.merkle import leaf_hash, root_of
+from veil.model.wire.placement.home import HomeOffer
 from veil.model.wire.placement.marks import MarkTranscript
 from veil.model.wire.placement.rounds import (
     Bound,
@@ -48,7 +49,8 @@ from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.ports import EpochParts
 from veil.secrecy.placement.rules.decision import candidates_in_order, shown_max
 from veil.secrecy.placement.rules.draws import read_result
-from veil.secrecy.placement.rules.eligibility import find_demand, find_workload
+from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_demand, find_workload
+from veil.secrecy.placement.rules.home import own_nodes
 from veil.secrecy.placement.rules.marks import is_marked, open_mark, read_parts
 from veil.secrecy.placement.rules.ranking import shard_of
 
@@ -246,7 +248,7 @@ def _check_leaf(case: _Case) -> Result | None:
 def _check_takeover(case: _Case) -> Result | None:
     """Checks that the replica took over a place that its node had, and that its workload was entitled to that place.
 
-    The earlier placement, which made the place, has an audit of its own.
+    The earlier placement, which made the place, has an audit of its own. A home offer's ground is whose its node is.
     """
     signed = case.evidence.takeover
     leaf = case.leaf
@@ -268,6 +270,8 @@ def _check_takeover(case: _Case) -> Result | None:
         return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.appended_by)
     if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
+    if isinstance(takeover, HomeOffer):
+        return _check_own_node(case, leaf, coordinator)
     place = takeover.places[opened.replicas.index(leaf.replica)]
     if not leaf_is_appended(local, place) or namespace_of(place.leaf.object_id) != namespace_of(leaf.object_id):
         return Result("takeover", CheckState.LIE, "the place is not in the log, or is of another namespace", (coordinator,))
@@ -275,6 +279,28 @@ def _check_takeover(case: _Case) -> Result | None:
     if not takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id)):  # its owner may have changed or deleted it since
         return Result("takeover", CheckState.SKIPPED, f"{message}; the chain does not show now that the place was left to it")
     return Result("takeover", CheckState.OK, message)
+
+
+def _check_own_node(case: _Case, leaf: Leaf, coordinator: PeerId) -> Result:
+    """Checks that the node was the owner's.
+
+    The view shows only the present. So another organisation's node proves a lie only if it has had its operator since the append,
+    and the namespace's present owner wrote the workload before that.
+    """
+    view = case.local.view
+    object_id = ObjectId(leaf.object_id)
+    if leaf.peer in own_nodes(view, object_id):
+        return Result("home", CheckState.OK, "it was offered to a node of its owner, without a decision")
+    asker = view.asker(object_id)
+    workload = view.object(WORKLOAD, object_id)
+    node = view.nodes().members.get(PeerId(leaf.peer))
+    block = case.evidence.row.block
+    has_same_owner = workload is not None and workload.owner in asker.accounts and workload.block <= block
+    if has_same_owner and node is not None and node.is_of(node.operator, block) and node.organisation not in asker.organisations:
+        return Result(
+            "home", CheckState.LIE, "it was offered without a decision to a node that is not its owner's", (coordinator,)
+        )
+    return Result("home", CheckState.MISSING, "the node is not the owner's now, and the chain does not show whether it was then")
 
 
 # the round

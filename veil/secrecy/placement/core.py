@@ -13,7 +13,7 @@ from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.model.released import sentences
 from veil.model.wire.codec import Message, decode
 from veil.model.wire.peers.status import HeldRecords, StatusAck, StatusEntry, StatusRecord
-from veil.model.wire.placement import admission, endorsements, groups, holders, marks, rounds, silence, takeovers, waiting
+from veil.model.wire.placement import admission, endorsements, groups, holders, home, marks, rounds, silence, takeovers, waiting
 from veil.model.wire.placement.holdings import HoldingsAnswer
 from veil.model.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 from veil.model.wire.signed import Signed, open_signed
@@ -160,7 +160,7 @@ class Core:
                 return self.coordinator.on_withheld(sender, message, signed)
             case rounds.Offer():
                 return self.offers.on_offer(sender, message)
-            case rounds.KeyRequest() | marks.MarkKeyRequest() | takeovers.TakeoverKeyRequest():
+            case rounds.KeyRequest() | marks.MarkKeyRequest() | takeovers.TakeoverKeyRequest() | home.HomeKeyRequest():
                 return self.keys.on_key_request(sender, message)
             case rounds.ContentKeyShare():
                 return self.candidate.on_key_share(sender, message) + self.holdings.on_key_share(sender, message)
@@ -168,7 +168,7 @@ class Core:
                 return self.coordinator.on_accept(sender, message, signed)
             case rounds.Decline():
                 return self.coordinator.on_decline(sender, message, signed)
-            case rounds.Countersign() | marks.MarkCountersign():
+            case rounds.Countersign() | marks.MarkCountersign() | home.HomeCountersign():
                 return self.countersigner.on_countersign(sender, message)
             case rounds.Countersignature():
                 return self.coordinator.on_countersignature(sender, message, signed)
@@ -186,7 +186,7 @@ class Core:
             case holders.HolderConfirmed():
                 self.statuses.gate.contests.on_confirmed(sender, message)
                 return []
-            case takeovers.Takeover():
+            case takeovers.Takeover() | home.HomeOffer():
                 return self.candidate.on_takeover(sender, signed)
             case takeovers.OfferedPlaces():
                 return self.coordinator.on_offered_places(sender, message)
@@ -220,7 +220,7 @@ class Core:
                 if (parts := self.local.parts_of(statement.epoch)) is not None:
                     self.local.silent.record(self.local.cluster, parts.key_epoch, statement, message.statements)
             case holders.HeldElsewhere():
-                self.coordinator.on_held_elsewhere(sender, message)
+                return self.coordinator.on_held_elsewhere(sender, message)
             case waiting.TryAgain():
                 self.coordinator.backlog.room_appeared()
             case waiting.RoomFor():

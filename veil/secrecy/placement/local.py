@@ -1,11 +1,11 @@
 """Holds what placement's state machines share on one node: its identity, view of the cluster, clock and key epoch."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from veil.base.bounded_dict import BoundedDict
 from veil.base.identity import Identity
-from veil.base.types import Clock, ClusterId, Digest, PeerId, Random, Shard, Term
+from veil.base.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, Secret, Shard, Term
 from veil.model.wire.codec import Message
 from veil.model.wire.placement.rounds import Open
 from veil.model.wire.signed import Signed, sign
@@ -59,6 +59,8 @@ class Local:
     chain_stands: Callable[[], bool] = lambda: False
     chain_is_live: Callable[[], bool] = lambda: False
     """True if the view has the newest block, however old that is, and the chain could make another."""
+    adopted_key: Callable[[ObjectId, Digest], Secret | None] = lambda object_id, part: None
+    """Returns the key to a part that was sealed before this node became a home node, if another one has given it."""
     standby: SigningTimes = field(init=False)
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)
@@ -128,6 +130,10 @@ class Local:
         """True if ``peer`` is one of the shard's coordinators in ``term``, and all ranks above it are gone."""
         ranks = self.ranking.coordinators(shard, term)
         return peer in ranks and all(map(self.is_gone, ranks[: ranks.index(peer)]))
+
+    def acts_among(self, peers: Sequence[PeerId]) -> bool:
+        """True if this node is the first of ``peers`` that is not gone."""
+        return self.peer in peers and (self.is_left_alone() or all(map(self.is_gone, peers[: peers.index(self.peer)])))
 
     def serves_term(self, term: Term) -> bool:
         """True if ``term`` is the present one, or has ended while a round could be open."""

@@ -11,6 +11,7 @@ from veil.model.wire.placement.admission import RoundAdmission, RoundQueue
 from veil.model.wire.placement.endorsements import EndorsedLeaves
 from veil.model.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, TrialAnswer
 from veil.model.wire.placement.holders import HeldElsewhere, HolderConfirmed, HolderQuestion
+from veil.model.wire.placement.home import HomeCountersign, HomeKeyRequest, HomeOffer
 from veil.model.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
 from veil.model.wire.placement.rounds import (
     Accept,
@@ -58,6 +59,9 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         HeldElsewhere,
         HolderConfirmed,
         HolderQuestion,
+        HomeCountersign,
+        HomeKeyRequest,
+        HomeOffer,
         Inputs,
         KeepPlaces,
         KeyRequest,
@@ -106,12 +110,12 @@ def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Messag
     signed = decode(payload, Signed)
     if signed.signer != sender:
         raise SignatureInvalid("a round message is not signed by its sender")
-    return _read(signed, cluster), signed
+    return read_signed(signed, cluster), signed
 
 
 def open_passed(passed: Passed, cluster: ClusterId) -> Passable:
     """Returns a message that one node signed and another passed on. Raises SignatureInvalid, WireInvalid."""
-    message = _read(passed.message, cluster)
+    message = read_signed(passed.message, cluster)
     if not isinstance(message, Passable):
         raise WireInvalid(f"a {type(message).__name__} cannot be forwarded")
     return message
@@ -122,13 +126,14 @@ def read_opening(signed: Signed, cluster: ClusterId, *, by: PeerId | None = None
 
     A DrawnOpen's round ID must be the one that follows from its contents and its signer.
     """
-    message = _read(signed, cluster)
+    message = read_signed(signed, cluster)
     if not isinstance(message, Open) or by not in (None, signed.signer):
         raise WireInvalid("the opening is missing, or comes from another node")
     return message
 
 
-def _read(signed: Signed, cluster: ClusterId) -> Message:
+def read_signed(signed: Signed, cluster: ClusterId) -> Message:
+    """Returns the message of a round that is in ``signed``, whichever it is. Raises SignatureInvalid, WireInvalid."""
     message = open_signed(signed, cluster, _kind_of(signed.body))
     if isinstance(message, DrawnOpen) and message.round != round_name(message, PeerId(signed.signer)):
         raise WireInvalid("the opening does not match its round's ID")

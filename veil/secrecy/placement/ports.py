@@ -11,7 +11,7 @@ from typing import Protocol
 
 from veil.base.types import Address, Digest, Epoch, Figures, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, RoundId, Term
 from veil.model.store.journal import Binding, SpentRound
-from veil.model.store.rows import LogRow, NodeRows, ObjectRow
+from veil.model.store.rows import EpochRow, LogRow, NodeRows, ObjectRow
 from veil.model.wire.nodes import KeyEpoch
 from veil.model.wire.objects import Envelope
 from veil.model.wire.peers.restrictions import Restriction
@@ -48,6 +48,8 @@ class Asker:
     """True if the registry lets one of the accounts ask any node alone, and as often as it likes."""
     organisations: frozenset[Address] = frozenset()
     """The organisations of the accounts. A node that they handed to another account still counts for them."""
+    in_lists: frozenset[Address] = frozenset()
+    """The accounts by which a list of organisations names the owner."""
 
 
 class ClusterView(Protocol):
@@ -78,6 +80,10 @@ class ClusterView(Protocol):
     def term_seed(self, term: int) -> bytes: ...
 
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]: ...
+
+    def active_epoch(self) -> EpochRow | None:
+        """Returns the key epoch that the chain has for rounds, even if its material is not here."""
+        ...
 
     def key_epoch(self) -> KeyEpoch | None:
         """Returns the epoch that this node works with; None while the chain has none or its material is not here."""

@@ -14,7 +14,7 @@ from functools import partial
 from veil.base.concurrency.loops import Backoff
 from veil.base.concurrency.task_set import TaskSet
 from veil.base.identity import Identity
-from veil.base.types import Clock, ClusterId, Digest, Figures, NamespaceId, ObjectId, PeerId, Random, ReplicaKey, Shard
+from veil.base.types import Clock, ClusterId, Digest, Figures, NamespaceId, ObjectId, PeerId, Random, ReplicaKey, Secret, Shard
 from veil.cluster.chain.ports import Chain
 from veil.cluster.mesh.holders import get_from
 from veil.cluster.mesh.ports import RATE_MIN_BYTES_PER_S, Mesh, PeerState
@@ -117,6 +117,7 @@ class Participant:
     has_read_chain: Callable[[], bool] = lambda: True
     chain_stands: Callable[[], bool] = lambda: False
     chain_is_live: Callable[[], bool] = lambda: False
+    adopted_key: Callable[[ObjectId, Digest], Secret | None] = lambda object_id, part: None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -147,7 +148,7 @@ class PlacementService:
         self._binding_callbacks: list[Callable[[], None]] = []
         self._status_callbacks: list[Callable[[], None]] = []
         self._coordination_callbacks: list[Callable[[], None]] = []
-        cut_off = CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4)
+        cut_off = CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4, has_read_chain=node.has_read_chain)
         liveness = MeshLiveness(mesh, node.clock)
         self._local = Local(
             identity=node.identity,
@@ -162,6 +163,7 @@ class PlacementService:
             has_read_chain=node.has_read_chain,
             chain_stands=node.chain_stands,
             chain_is_live=node.chain_is_live,
+            adopted_key=node.adopted_key,
             cut_off=cut_off,
             is_left_alone=cut_off.is_left_alone,
         )

@@ -49,6 +49,7 @@ UNBOUNDED = {
     "StillWaiting.earliest_in_s": "its reader cuts it to the time that is due",
     "StillWaiting.owed_s": "its reader cuts it to OWED_PAUSES_MAX pauses",
     "Takeover.expires_s": MOMENT,
+    "HomeOffer.expires_s": MOMENT,
     "TrialAnswer.at_s": MOMENT,
     **{f"PolicyV{n}.transcript_retention_s": "a released form, which administrators write" for n in range(2, 8)},
 }

@@ -12,8 +12,9 @@ from veil.model.store.organisations import organisations_for
 from veil.model.wire import compatibility
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import NodeInfo
-from veil.model.wire.objects import KINDS, ORGANISATIONS_MAX, object_id, read_envelope
+from veil.model.wire.objects import KINDS, object_id, read_envelope
 from veil.model.wire.signed import sign
+from veil.model.wire.steering import ORGANISATIONS_MAX
 
 pytestmark = pytest.mark.looptime
 

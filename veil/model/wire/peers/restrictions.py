@@ -11,8 +11,8 @@ from msgspec import Meta
 
 from veil.base.types import Address, NamespaceId, ObjectId
 from veil.model.wire.codec import Message
-from veil.model.wire.objects import ORGANISATIONS_MAX
 from veil.model.wire.scalars import Bytes16, NamespaceField, UInt
+from veil.model.wire.steering import ORGANISATIONS_MAX
 
 _Account = Annotated[bytes, Meta(min_length=20, max_length=20)]
 

@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from veil.model.wire.codec import Message
-from veil.model.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Bound, Replicas
+from veil.model.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, AnyBound, Bound, Replicas
 from veil.model.wire.scalars import Bytes32, UInt
 from veil.model.wire.signed import Signed
 
@@ -27,8 +27,9 @@ class TakeoverKeyRequest(Message, frozen=True, tag="veil/takeover-key-request.1"
     """Asks a committee member for its share of a key: the node for the resources, the coordinator for the template."""
 
     takeover: Signed
+    """The Signed Takeover, or HomeOffer."""
     piece: Literal["resources", "template"]
-    bound: Bound | None = None
+    bound: AnyBound | None = None
     """The new leaf: required for ``template``."""
 
 

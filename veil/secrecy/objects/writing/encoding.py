@@ -89,6 +89,8 @@ class ObjectEncoder:
             envelope, parts.name, name_key, before=before, live=live, homes=self._readers.of_notes(envelope, spec)
         )
         envelope = hidden.envelope
+        if before is not None and secret is None:
+            envelope = self._enveloping.with_wider_list(envelope, before)
         if outcome and current.row:
             envelope = await self._with_outcome(envelope, before, current.row, outcome)
         envelope = carry_over_metadata(envelope, before)
@@ -132,7 +134,9 @@ class ObjectEncoder:
             resources = sealed.resources_digest
             template = sealed.template_digest
         datasets = dataset_digests(self._chain.cluster, parts.datasets)
-        return make_envelope(parts, uid=uid, body=digest, resources=resources, template=template, datasets=datasets)
+        envelope = make_envelope(parts, uid=uid, body=digest, resources=resources, template=template, datasets=datasets)
+        unshared = sealed.is_unshared if isinstance(sealed, SealedWorkload) else before is not None and before.unshared
+        return structs.replace(envelope, unshared=unshared)
 
     async def _with_outcome(self, envelope: Envelope, before: Envelope | None, row: ObjectRow, outcome: WorkOutcome) -> Envelope:
         """Returns ``envelope`` with the record of a finished Job, for the template generation that it is going to have."""

@@ -1,14 +1,16 @@
 """Seals a workload's resources and template, unless the previous generation's sealed parts stay valid.
 
-The digests of its images are resolved first, because they are among what is sealed.
+The digests of its images are resolved first, because they are among what is sealed. A workload that lists only its owner is
+sealed without shares for the committee. So is any workload while this node has no key epoch: a home node adds the shares later
+(:mod:`veil.secrecy.objects.demands`).
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import replace
 
 from msgspec import structs
 
-from veil.base.types import Digest, Obj
+from veil.base.types import Digest, Obj, namespace_of
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import FheUnavailable, Forbidden
 from veil.model.manifest.machine_needs import with_contents, with_digests
@@ -17,8 +19,10 @@ from veil.model.manifest.references import gather_contents
 from veil.model.manifest.sidecars import lasting
 from veil.model.manifest.withheld import withheld_from
 from veil.model.store.objects import ObjectStore
+from veil.model.wire import compatibility
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import BODY_MAX_BYTES, Body, Envelope
+from veil.secrecy.access.access import Access
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims.views import room_bytes
 from veil.secrecy.objects.enveloping import Enveloping
@@ -34,9 +38,17 @@ class WorkloadSealer:
     """Seals for the epoch whose keys ``keys`` returns. It leaves objects without resources alone."""
 
     def __init__(
-        self, *, keys: Callable[[], EpochKeys | None], builds: BuildsOf, mesh: Mesh, store: ObjectStore, enveloping: Enveloping
+        self,
+        *,
+        keys: Callable[[], EpochKeys | None],
+        builds: BuildsOf,
+        mesh: Mesh,
+        store: ObjectStore,
+        enveloping: Enveloping,
+        access: Access,
     ) -> None:
         self._keys = keys
+        self._access = access
         self._builds = builds
         self._mesh = mesh
         self._store = store
@@ -52,7 +64,7 @@ class WorkloadSealer:
             return wanted
         public_body = None if parts.template is not None else parts.body
         is_trial = parts.rules.get("trial", False)
-        if before is None or live is None or not _keeps_sealed_parts(wanted, live, before):
+        if before is None or live is None or not self._keeps_sealed_parts(wanted, live, before):
             template = wanted.spec["template"]
             if is_trial and parts.datasets:  # its template names no image, and sites check the original's
                 template = {"containers": [{"image": image} for image in parts.resources.needs.images]}
@@ -76,34 +88,53 @@ class WorkloadSealer:
         """Seals the secret parts. Returns None if there are none, or if the previous ones stay valid."""
         if wanted.parts.resources is None:
             return None
-        keys = self._keys()
-        if before is not None and live is not None and _keeps_sealed_parts(wanted, live, before):
+        if before is not None and live is not None and self._keeps_sealed_parts(wanted, live, before):
             return None
-        if keys is None:
-            raise FheUnavailable(
-                "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
-                hint="a node needs a moment to accept new keys; `veil doctor` says what it waits for, or who has to make them",
-            )
         data_bytes = room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
         contents = self._referenced_contents(wanted.parts)
         needs = with_contents(wanted.parts.resources.needs, contents)
         parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes, needs=needs))
-        return await seal_parts(parts, keys, homes, contents, extensible=self._enveloping.extensible, with_demand=with_demand)
+        return await self._seal(parts, parts.rules.get("organisations", ()), homes, contents, with_demand=with_demand)
 
-    async def seal_resources(self, parts: ObjectParts, homes: Homes) -> SealedWorkload:
-        """Seals the resources of a workload that has no template."""
+    async def seal_resources(self, parts: ObjectParts, listed: Collection[bytes], homes: Homes) -> SealedWorkload:
+        """Seals the resources of a workload that has no template, and names the organisations ``listed``."""
+        return await self._seal(parts, listed, homes, None, with_demand=True)
+
+    async def _seal(
+        self, parts: ObjectParts, listed: Collection[bytes], homes: Homes, contents: Contents | None, *, with_demand: bool
+    ) -> SealedWorkload:
         keys = self._keys()
-        if keys is None:
-            raise FheUnavailable("there is no active key epoch, so the resources cannot be sealed: nothing was sent")
-        return await seal_parts(parts, keys, homes, extensible=True)
+        if keys is None and not self._enveloping.has(compatibility.WORK_AT_HOME):
+            raise FheUnavailable(
+                "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
+                hint="a node needs a moment to accept new keys; `veil doctor` says what it waits for, or who has to make them",
+            )
+        unshared = self._stays_at_home(parts, listed)
+        has_choice = not unshared or len(self._access.own_nodes(namespace_of(parts.object_id))) > 1
+        extensible = self._enveloping.extensible
+        return await seal_parts(
+            parts, keys, homes, contents, unshared=unshared, extensible=extensible, with_demand=with_demand and has_choice
+        )
+
+    def _stays_at_home(self, parts: ObjectParts, listed: Collection[bytes]) -> bool:
+        is_known = self._enveloping.has(compatibility.WORK_AT_HOME)
+        return is_known and self._access.lists_only_owner(namespace_of(parts.object_id), listed)
+
+    def _keeps_sealed_parts(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
+        """True if the template is the same, unless the workload's own list is narrowed to its owner: that restarts it anyway."""
+        if not _has_same_template(wanted, live, before):
+            return False
+        listed = wanted.parts.rules.get("organisations", ())
+        is_narrowed = listed != before.listed_organisations and not self._enveloping.widens(before, listed)
+        return not (is_narrowed and self._stays_at_home(wanted.parts, listed)) or "resources" in withheld_from(live)
 
     def _referenced_contents(self, parts: ObjectParts) -> Contents:
         """Returns the contents of the objects that a sealed template names."""
         return gather_contents(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
 
-def _keeps_sealed_parts(wanted: Admitted, live: Obj, before: Envelope) -> bool:
-    """True if the new generation keeps the previous sealed parts, whatever epoch they were sealed in.
+def _has_same_template(wanted: Admitted, live: Obj, before: Envelope) -> bool:
+    """True if the new generation can keep the previous sealed parts, whatever epoch they were sealed in.
 
     Key shares for the present epoch are added outside the generation (:mod:`veil.secrecy.objects.demands`), so scaling after
     a key rotation causes no rollout.

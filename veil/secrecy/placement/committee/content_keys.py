@@ -7,7 +7,10 @@ sees only the parts of the winner's mark. Any number of nodes may be marked, so 
 
 A takeover needs no decision (:mod:`veil.secrecy.placement.log.takeovers`). A member lets each place serve one replica.
 
-In both cases the replica must have no other holder (:mod:`veil.secrecy.placement.committee.holders`).
+Where home nodes guard a workload (:mod:`veil.secrecy.placement.rules.home`), the committee gives nothing. The first home node
+that is not gone gives the whole key, to an eligible node of the owner, however that was chosen.
+
+In all cases the replica must have no other holder (:mod:`veil.secrecy.placement.committee.holders`).
 """
 
 import logging
@@ -15,16 +18,18 @@ from dataclasses import dataclass
 
 from veil.base.bounded_dict import BoundedDict
 from veil.base.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
-from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
+from veil.errors import CiphertextInvalid, FheUnavailable, Forbidden, SignatureInvalid, Untrusted, WireInvalid
 from veil.model.store.organisations import is_among, organisations_for
 from veil.model.wire.codec import decode
 from veil.model.wire.nodes import KeyEpoch
 from veil.model.wire.objects import SealedPart
+from veil.model.wire.placement.holders import HeldElsewhere
+from veil.model.wire.placement.home import HomeKeyRequest, HomeOffer
 from veil.model.wire.placement.marks import MarkKeyRequest
-from veil.model.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Leaf, Open
+from veil.model.wire.placement.rounds import ContentKeyShare, KeyRequest, Leaf, Open
 from veil.model.wire.placement.takeovers import TakeoverKeyRequest
-from veil.model.wire.sealed import share_label
-from veil.secrecy.fhe.sharing import SHARE_BYTES
+from veil.model.wire.sealed import home_key, share_label
+from veil.secrecy.fhe.sharing import SHARE_BYTES, split_secret
 from veil.secrecy.placement.committee.holders import KnownHolders
 from veil.secrecy.placement.effects import Effects, FetchContent
 from veil.secrecy.placement.local import Local
@@ -34,8 +39,9 @@ from veil.secrecy.placement.log.leaves import hash_of
 from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.ports import EpochParts
 from veil.secrecy.placement.rules.decision import shown_max
-from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch
+from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, guarding_homes
 from veil.secrecy.placement.rules.groups import is_trial
+from veil.secrecy.placement.rules.home import NO_EPOCH, own_nodes
 from veil.secrecy.placement.rules.marks import check_claim, transcript_of
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.settings import ROUNDS_HELD_MAX
@@ -46,7 +52,7 @@ DECISIONS_REMEMBERED_MAX = 4096
 """How many verified decisions a member remembers (64 bytes each): more than are made while an append becomes final."""
 
 
-AnyKeyRequest = KeyRequest | MarkKeyRequest | TakeoverKeyRequest
+AnyKeyRequest = KeyRequest | MarkKeyRequest | TakeoverKeyRequest | HomeKeyRequest
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,11 +69,11 @@ class _Grant:
 
 @dataclass(frozen=True, slots=True)
 class _EarlyRequest:
-    """A request for a template's key that arrived before this member saw the leaf's append."""
+    """A request that arrived before this node saw the workload's template, or the leaf's append."""
 
     sender: PeerId
     request: AnyKeyRequest
-    bound: AnyBound
+    opened: Open
     until_s: float
 
 
@@ -87,28 +93,77 @@ class KeyKeeper:
         """The replica that has taken over each place, by the hash of its leaf."""
 
     def on_key_request(self, sender: PeerId, request: AnyKeyRequest, *, may_wait: bool = True) -> Effects:
-        """Gives a share to the winner. A request that is ahead of this node's view of the log waits for it, for ``offer_s``."""
+        """Gives a share to the winner. A request that is ahead of this node's view of the chain waits for it, for ``offer_s``."""
         until_s = self.local.now() + self.local.settings.offer_s
-        bound = request.bound
         try:
-            if isinstance(request, TakeoverKeyRequest):
-                opened = self._check_takeover(sender, request)
-                winner = PeerId(opened.candidates[0])
-            else:
-                opened = self._check_round(sender, request)
-                winner = PeerId(request.winner)
-            if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
-                self._early[RoundId(opened.round), winner] = _EarlyRequest(sender, request, bound, until_s)
+            opened = self._read(sender, request)
+            winner = PeerId(request.winner if isinstance(request, KeyRequest | MarkKeyRequest) else opened.candidates[0])
+            if may_wait and self._is_ahead(request, opened):
+                self._early[RoundId(opened.round), winner] = _EarlyRequest(sender, request, opened, until_s)
                 return []
+            if not self._is_guard_for(request, opened):
+                return []
+            if isinstance(request, TakeoverKeyRequest):
+                self._check_takeover(request)
             digest = Digest(self._requested_part(opened, winner, request))
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
             log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
             return []
+        if isinstance(request, HomeKeyRequest) and (report := self._report_holders(request, opened)):
+            return report
         if not is_trial(self.local.view, ObjectId(opened.object_id)):
             self._holders.endorser.grant(opened, winner)
-        leaf = bound.leaf if bound is not None and request.piece == "template" else None
+        leaf = request.bound.leaf if request.bound is not None and request.piece == "template" else None
         self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s)
         return self._serve(digest, opened)
+
+    def _read(self, sender: PeerId, request: AnyKeyRequest) -> Open:
+        """Returns what a request is about, as an opening. That of a round is checked too, because that needs no newer view."""
+        if isinstance(request, TakeoverKeyRequest):
+            opened = takeovers.read_takeover(request.takeover, self.local.cluster)[1]
+            coordinator = PeerId(request.takeover.signer)
+            is_ranked = self.local.ranking.may_coordinate(coordinator, Shard(opened.shard), Term(opened.term))
+            if sender not in (coordinator, *opened.candidates) or not is_ranked:
+                raise Untrusted("the takeover is not from a coordinator of the shard")
+            return opened
+        if not isinstance(request, HomeKeyRequest):
+            return self._check_round(sender, request)
+        if sender not in own_nodes(self.local.view, ObjectId(request.object_id)):
+            raise Untrusted("the node is not the owner's")
+        return Open(
+            round=request.round,
+            shard=shard_of(ObjectId(request.object_id)),
+            term=self.local.ranking.term(),
+            object_id=request.object_id,
+            generation=request.generation,
+            replicas=request.replicas,
+            epoch=NO_EPOCH,
+            circuit="",
+            demand=bytes(32),
+            candidates=(sender,),
+            expires_s=self.local.wall_s(),
+        )
+
+    def _is_ahead(self, request: AnyKeyRequest, opened: Open) -> bool:
+        """True if this node has yet to read the leaf, or the template of an offer that came without a round."""
+        if request.piece == "template" and request.bound is not None:
+            return not is_bound(self.local, request.bound, final=True)
+        workload = find_workload(self.local.view, ObjectId(opened.object_id))
+        is_unread = workload is None or workload.generation < opened.generation
+        return is_unread and isinstance(request, TakeoverKeyRequest | HomeKeyRequest)
+
+    def _is_guard_for(self, request: AnyKeyRequest, opened: Open) -> bool:
+        """True if the request is for those that guard the workload, and among home nodes for this one."""
+        homes = guarding_homes(self.local.view, opened.object_id)
+        return self.local.acts_among(homes) if isinstance(request, HomeKeyRequest) else not homes
+
+    def _report_holders(self, request: HomeKeyRequest, opened: Open) -> Effects:
+        """Tells the coordinator which of the offered replicas need no node, as a member does in a round."""
+        held = self._holders.held_before(opened) if request.bound is None else ()
+        if not held:
+            return []
+        report = HeldElsewhere(round=opened.round, replicas=held, ended=self._holders.ended_before(opened))
+        return [self.local.send(PeerId(request.coordinator), report)]
 
     def _serve(self, digest: Digest, opened: Open) -> Effects:
         part = self._parts.get(digest)
@@ -116,7 +171,7 @@ class KeyKeeper:
 
     @property
     def waits_for_chain(self) -> bool:
-        """True if a request waits for its leaf to count."""
+        """True if a request waits for its template, or for its leaf to count."""
         return bool(self._early)
 
     def winners_of(self, round: RoundId) -> frozenset[PeerId]:
@@ -132,7 +187,7 @@ class KeyKeeper:
         for (digest, _, _), grant in list(self._grants.items()):
             effects += self._serve(digest, grant.opened)
         for early_key, early in list(self._early.items()):
-            if now > early.until_s or is_bound(self.local, early.bound, final=True):
+            if now > early.until_s or not self._is_ahead(early.request, early.opened):
                 del self._early[early_key]
                 effects += self.on_key_request(early.sender, early.request, may_wait=False)
         return effects
@@ -151,29 +206,46 @@ class KeyKeeper:
 
     def _has_no_rival(self, grant: _Grant) -> bool:
         """True if this member knows that no other node holds what the key is for."""
-        if self._holders.is_listening:
+        if self._holders.listens_for(grant.opened.object_id):
             return False
         if grant.leaf is None:
             return not self._holders.held_before(grant.opened)
         return not (self._holders.would_forget(grant.leaf) or self._holders.is_held_by_another(grant.leaf))
 
     def _send_share(self, digest: Digest, content: bytes, grant: _Grant) -> Effects:
-        parts = self.local.parts_of(grant.opened.epoch)
-        if parts is None or self.local.now() > grant.until_s:
+        if self.local.now() > grant.until_s:
             return []
         try:
             part = decode(content, SealedPart)
-            index = list(parts.key_epoch.committee).index(self.local.peer)
-            matches = (part.object_id, part.epoch, part.piece) == (grant.opened.object_id, grant.opened.epoch, grant.piece)
-            if not matches:
+            if (part.object_id, part.epoch, part.piece) != (grant.opened.object_id, grant.opened.epoch, grant.piece):
                 raise Untrusted("the sealed part belongs to another object, epoch or piece")
-            life = self.local.view.life(ObjectId(part.object_id))
-            share = _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch, life)
-        except (Untrusted, ValueError, IndexError) as error:
+            member, share = self._whole_key(digest, part, grant) if part.epoch == NO_EPOCH else self._own_share(part)
+        except (Forbidden, Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", digest.hex()[:8], error)
             return []
-        reply = ContentKeyShare(round=grant.opened.round, piece=part.piece, part=digest, member=index + 1, share=share)
+        reply = ContentKeyShare(round=grant.opened.round, piece=part.piece, part=digest, member=member, share=share)
         return [self.local.send(grant.winner, reply)]
+
+    def _own_share(self, part: SealedPart) -> tuple[int, bytes]:
+        """Returns this member's number and its share. Raises Untrusted, ValueError, IndexError."""
+        parts = self.local.parts_of(part.epoch)
+        if parts is None:
+            raise Untrusted("its key epoch has ended")
+        index = list(parts.key_epoch.committee).index(self.local.peer)
+        life = self.local.view.life(ObjectId(part.object_id))
+        return index + 1, _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch, life)
+
+    def _whole_key(self, digest: Digest, part: SealedPart, grant: _Grant) -> tuple[int, bytes]:
+        """Returns a home node's key as the only share. Raises Forbidden, Untrusted.
+
+        The request may have waited, so the chain is asked again whose the node is.
+        """
+        view = self.local.view
+        object_id = ObjectId(part.object_id)
+        if grant.winner not in own_nodes(view, object_id) or self.local.peer not in guarding_homes(view, object_id):
+            raise Untrusted("the node is not the owner's, or this node does not guard the workload")
+        key = self.local.adopted_key(object_id, digest) or home_key(part, self.local.identity, view.life(object_id))
+        return 1, split_secret(key.reveal(), 1, 1)[0]
 
     # checks of a request
 
@@ -193,8 +265,8 @@ class KeyKeeper:
         self._check_choice(parts, opened, request)
         return opened
 
-    def _check_takeover(self, sender: PeerId, request: TakeoverKeyRequest) -> Open:
-        """Checks a takeover, and returns it as an opening. Its places are checked only at the first request. Raises Untrusted."""
+    def _check_takeover(self, request: TakeoverKeyRequest) -> None:
+        """Checks a takeover or a home offer. Its ground is checked only at the first request. Raises Untrusted."""
         takeover, opened = takeovers.read_takeover(request.takeover, self.local.cluster)
         coordinator = PeerId(request.takeover.signer)
         decision = takeovers.transcript_of(request.takeover), PeerId(opened.candidates[0])
@@ -204,22 +276,19 @@ class KeyKeeper:
             raise Untrusted("this node is not in the committee, or does not know the workload")
         shard = Shard(opened.shard)
         term = Term(opened.term)
-        if sender not in (coordinator, *opened.candidates) or not self.local.ranking.may_coordinate(coordinator, shard, term):
-            raise Untrusted("the takeover is not from a coordinator of the shard")
         if request.piece == "resources" and not self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s():
             raise Untrusted("the takeover is over")
-        successors = {
-            hash_of(place.leaf): opened.key_of(replica) for place, replica in zip(takeover.places, opened.replicas, strict=True)
-        }
+        successors = {hash_of(place.leaf): opened.key_of(replica) for replica, place in takeovers.places_of(takeover).items()}
         if any(self._successors.get(place, key) != key for place, key in successors.items()):
             raise Untrusted("another replica has taken over the place")
         if decision not in self._verified:  # keyed by transcript, because an opening of the oldest form can claim any round ID
             if not self.local.serves_term(term) or not self.local.may_act(coordinator, shard, term):
                 raise Untrusted("it is of another term, or a coordinator of a higher rank answers")
-            takeovers.check_places(self.local, takeover, workload)
+            takeovers.check_ground(self.local, takeover, workload)
+        elif isinstance(takeover, HomeOffer) and takeover.node not in own_nodes(self.local.view, workload.object_id):
+            raise Untrusted("the node is not the owner's any more")
         self._successors.update(successors)
         self._verified[decision] = None
-        return opened
 
     def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
         """Checks that the round chose the request's winner, and records that. Raises Untrusted.
@@ -246,6 +315,8 @@ class KeyKeeper:
         row = self.local.view.nodes().by_peer.get(winner)
         if not is_among(row, organisations_for(self.local.view, workload.envelope)):
             raise Untrusted("the winner belongs to none of the organisations that may run the workload")
+        if isinstance(request, HomeKeyRequest) and request.bound is None:
+            takeovers.check_own_node(self.local.view, winner, workload, opened.replicas)
         if request.piece == "resources":
             digest = workload.envelope.resources
         elif workload.envelope.trial:

@@ -11,6 +11,9 @@ no longer than the coordinator's lease.
 The member answers a new claim with its endorsement (:mod:`veil.secrecy.placement.committee.endorser`), until the holder shows
 that. Where the cluster requires endorsements, a claim that the member has no ground to endorse keeps no other node from the
 replica.
+
+A home node does all of this for the workloads that it guards (:mod:`veil.secrecy.placement.rules.home`). Outside the committee it
+hears only the claims of its own namespaces.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -39,7 +42,8 @@ from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import key_of
 from veil.secrecy.placement.ports import SingleRunRecord
-from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.rules.eligibility import find_workload, guarding_homes
+from veil.secrecy.placement.rules.home import knows_work_at_home, own_nodes
 from veil.secrecy.placement.rules.numbers import may_stay_above
 
 LISTEN_RENEWALS = 3
@@ -70,6 +74,8 @@ class _Holder:
     """The claims of replicas that this member gave to this node last."""
     moving: set[Leaf] = field(default_factory=set)
     wants_endorsements: bool = False
+    is_whole: bool = False
+    """True once this node has had all that the holder meant to tell it."""
 
 
 class KnownHolders:
@@ -86,13 +92,16 @@ class KnownHolders:
         """The nodes whose complete list of claims has arrived at least once."""
         self._listen_until_s: float | None = None
         """Until when this member waits for nodes' first announcements; None while it is in no committee."""
+        self._began_s = float("inf")
+        """Since when this node has known its namespaces, so that their holders could tell it of their claims."""
         self._probe_s = float("-inf")
         self._sure_s = float("inf")
         """From when a holder that this member has not heard counts as silent."""
 
     def on_holding(self, sender: PeerId, holding: Holding) -> HoldingHeard:
         """Records an announcement. Its proofs are judged when a round asks, because this node's view may be behind."""
-        if self.local.peer not in self.local.committee():
+        is_member = self.local.peer in self.local.committee()
+        if not is_member and not self._hears_as_home(holding):
             return HoldingHeard(agrees=False)
         holder = self._holders.setdefault(sender, _Holder())
         holder.heard_s = self.local.now()
@@ -114,9 +123,16 @@ class KnownHolders:
         self._record_single_runs(holder)
         self._single_runs.note_success(sender, holding.succeeded)
         agrees = digest_of(holder.claims) == holding.digest
-        if agrees:
+        holder.is_whole |= agrees
+        if agrees and is_member:
             self._synced.add(sender)
         return HoldingHeard(agrees=agrees)
+
+    def _hears_as_home(self, holding: Holding) -> bool:
+        """True if this node is a home node of all namespaces that the announcement has new claims in."""
+        view = self.local.view
+        homes = (view.homes(ObjectId(bound.leaf.object_id)) for bound in holding.added)
+        return knows_work_at_home(view) and all(self.local.peer in peers for peers in homes)
 
     def _add(self, holder: _Holder, claim: ReplicaClaim) -> None:
         name = name_of(encode(claim.bound), claim.endorsements)
@@ -197,13 +213,13 @@ class KnownHolders:
     def _is_winner(self, leaf: Leaf) -> bool:
         """True if this member has just granted the replica to the leaf's node, and knows that no other node holds it."""
         is_granted = self.endorser.has_granted(leaf) and self._is_heard(leaf)
-        return is_granted and not self.is_listening and not self.is_held_by_another(leaf)
+        return is_granted and not self.listens_for(leaf.object_id) and not self.is_held_by_another(leaf)
 
     def on_question(self, sender: PeerId, question: HolderQuestion) -> Effects:
         """Confirms a claim that this member hears, if it hears no other to the replica, or has granted this one last."""
         leaf = question.leaf
         holder = self._holders.get(PeerId(question.leaf.peer))
-        if self.is_listening or holder is None or leaf not in holder.signatures or not self._is_active(leaf):
+        if self.listens_for(leaf.object_id) or holder is None or leaf not in holder.signatures or not self._is_active(leaf):
             return []
         is_sure = self.local.now() >= self._sure_s and not any(map(self._is_active, self._rivals(leaf)))
         return [self.local.send(sender, HolderConfirmed(question=question))] if is_sure or leaf in holder.granted else []
@@ -235,6 +251,9 @@ class KnownHolders:
         settings = self.local.settings
         self._single_runs.tick()
         self.endorser.tick()
+        if self._began_s > now and self.local.has_read_chain():
+            self._began_s = now
+            self._sure_s = now + settings.lease_s
         if self.local.peer not in self.local.committee():
             self._listen_until_s = None
             self._synced = set()
@@ -252,6 +271,16 @@ class KnownHolders:
         """True while a node that answers may hold replicas of which this member has not heard."""
         return self._listen_until_s is None or (self.local.now() < self._listen_until_s and bool(self._unsynced_peers()))
 
+    def listens_for(self, object_id: bytes) -> bool:
+        """True while this node may not have heard of a holder of the workload. A home node waits only for the owner's nodes."""
+        if not guarding_homes(self.local.view, object_id):
+            return self.is_listening
+        if self.local.now() >= self._began_s + LISTEN_RENEWALS * self.local.settings.renew_s:
+            return False
+        others = own_nodes(self.local.view, ObjectId(object_id)) - {self.local.peer}
+        are_heard = all(peer in self._holders and self._holders[peer].is_whole for peer in others)
+        return not (are_heard and self.local.has_read_chain())
+
     def _unsynced_peers(self) -> list[PeerId]:
         return [row.peer for row in self.local.view.nodes() if row.is_member and row.peer not in self._synced]
 
@@ -265,7 +294,7 @@ class KnownHolders:
         gone = (
             bound.leaf
             for bound in self._single_runs.proofs_of(opened.object_id)
-            if bound.leaf not in active and not self.is_listening
+            if bound.leaf not in active and not self.listens_for(opened.object_id)
         )
         in_round = (leaf for leaf in gone if leaf.generation == opened.generation and leaf.replica in opened.replicas)
         return tuple({leaf.replica: leaf in self._single_runs.succeeded for leaf in in_round}.items())

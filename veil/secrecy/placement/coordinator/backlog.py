@@ -79,6 +79,12 @@ class BacklogEntry:
     """True if the present attempt has asked the owner's nodes first."""
     limit: RoundFailure | None = None
     """The limit that has narrowed the present attempt."""
+    declined_by: set[PeerId] = field(default_factory=set)
+    """The owner's nodes that have not accepted a home offer in the present attempt."""
+    home_refusal: RoundFailure | None = None
+    """Why one of them did not, if it was not for lack of room."""
+    in_turn_s: float = float("inf")
+    """From when the owner's nodes get offers in turn, because the committee decides nothing (monotonic)."""
     circumstances: object = None
     """The circumstances that the last outcome depended on, beside capacities. When they change, a new attempt is due."""
 
@@ -218,6 +224,11 @@ class Backlog:
             if entry.pause is not None:
                 entry.due_s = min(entry.due_s, max(now, entry.pause.earliest_s))
 
+    def heed_room(self, group: Sequence[BacklogEntry]) -> None:
+        """Lets news of room end the next pause of replicas whose attempt has cost no decision."""
+        for entry in group:
+            entry.pause = entry.pause or Pause(Credit(), self.local.now())
+
     def inherit(self, entry: BacklogEntry, pause: Pause, *, due_s: float, attempts: int, optimistic: bool) -> None:
         """Goes on with the pause that another coordinator began. News of room may have come here first."""
         has_news = self.local.now() < self._news_s + self.local.settings.lease_s
@@ -297,6 +308,7 @@ class Backlog:
             entry.progress = NO_PROGRESS
             entry.decisions = 0
             entry.pause = None
+            entry.in_turn_s = float("inf")
             _reset_attempt(entry)
 
 
@@ -312,3 +324,5 @@ def _reset_attempt(entry: BacklogEntry) -> None:
     entry.spent = False
     entry.reach = None
     entry.limit = None
+    entry.declined_by.clear()
+    entry.home_refusal = None

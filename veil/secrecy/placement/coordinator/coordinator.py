@@ -39,6 +39,7 @@ from veil.secrecy.placement.coordinator.leases import LeaseTable
 from veil.secrecy.placement.coordinator.round import Round
 from veil.secrecy.placement.coordinator.shards import Shards
 from veil.secrecy.placement.coordinator.steps.binding import Binder
+from veil.secrecy.placement.coordinator.steps.home import HomePlacer
 from veil.secrecy.placement.coordinator.steps.open_rounds import OpenRounds
 from veil.secrecy.placement.coordinator.steps.opening import RoundOpener
 from veil.secrecy.placement.coordinator.steps.pending_leaves import PendingLeaves
@@ -112,10 +113,14 @@ class Coordinator:
             shards=self.shards,
             conditions=self._conditions,
             circumstances=self._circumstances,
-            withdraw=self.rounds.withdraw,
+            withdraw=self._withdraw,
             appending=self._pending.replicas,
             append=self._pending.queue_for_log,
         )
+
+    def _withdraw(self, key: ReplicaKey) -> None:
+        self.rounds.withdraw(key)
+        self.takeovers.withdraw(key)
 
     def _takeover_candidates(self, workload: AnchoredWorkload) -> list[ReplicaKey]:
         return self._selection.for_takeover(workload)
@@ -132,14 +137,17 @@ class Coordinator:
             queue=self.queue,
             turns=turns,
         )
+        home = HomePlacer(
+            state, selection=self._selection, unplaced=self._unplaced, under_way=self._under_way, groups=self.groups
+        )
         return RoundScheduler(
             state,
+            home=home,
             opener=opener,
             rounds=self.rounds,
             under_way=self._under_way,
             queue=self.queue,
             turns=turns,
-            takeovers=self.takeovers,
             pools=self._pools,
         )
 
@@ -269,9 +277,10 @@ class Coordinator:
         round = self.rounds.get(statement.round)
         return round.on_silent(signer, statement, signed) + self._after_member_answer(round) if round else []
 
-    def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> None:
+    def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> Effects:
         if round := self.rounds.get(held.round):
             round.on_held_elsewhere(signer, held)
+        return self.takeovers.on_held_elsewhere(signer, held)
 
     def on_mark(self, signer: PeerId, answer: MarkAnswer) -> Effects:
         round = self.rounds.get(answer.round)
@@ -282,6 +291,8 @@ class Coordinator:
         if round := self.rounds.get(accept.round):
             self._sites.note_answer(round.open, signer)
             return round.on_accept(signer, accept, signed) + self._collect_results(round)
+        if opened := self.takeovers.opening_of(signer, accept.round):
+            self._sites.note_answer(opened, signer)
         leaves, effects = self.takeovers.on_accept(signer, accept)
         if not leaves:
             return []
@@ -292,6 +303,8 @@ class Coordinator:
         if round := self.rounds.get(decline.round):
             self._sites.note_answer(round.open, signer, decline.reason)
             return round.on_decline(signer, decline, signed) + self._collect_results(round)
+        if opened := self.takeovers.opening_of(signer, decline.round):
+            self._sites.note_answer(opened, signer, decline.reason)
         self.takeovers.on_decline(signer, decline)
         if decline.reason == reasons.RELEASED:
             for key in self.leases.drop_declined(signer, decline):

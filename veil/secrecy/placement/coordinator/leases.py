@@ -22,7 +22,7 @@ from veil.secrecy.placement.gate.claims import ReplicaClaim, is_endorsed, is_lis
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound, rank_of
 from veil.secrecy.placement.log.leaves import hash_of, key_of
-from veil.secrecy.placement.rules.eligibility import WORKLOAD, AnchoredWorkload, find_workload
+from veil.secrecy.placement.rules.eligibility import WORKLOAD, AnchoredWorkload, find_workload, guarding_homes
 from veil.secrecy.placement.rules.numbers import is_above, may_stay_above
 from veil.secrecy.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 
@@ -171,7 +171,7 @@ class LeaseTable:
     def counts(self, renew: Renew, endorsements: Endorsements) -> bool:
         """True unless the cluster requires endorsements, and the claim lacks them or the owner has excluded its node.
 
-        A known lease needs none to begin or to end. A node without a key epoch cannot check any, and places nothing.
+        A known lease needs none to begin or to end. A node without a key epoch cannot check the committee's.
         An excluded node's replica of an old template never begins to count: the gate would not show it to the controller.
         """
         local = self.local
@@ -187,7 +187,8 @@ class LeaseTable:
         begins = current is not None and not current.renewed
         if not needs_endorsements(local.view) or (is_known and (begins or workload_of(local.view, leaf.object_id) is None)):
             return True
-        return not local.recent_committees() or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
+        is_unable = not local.recent_committees() and not guarding_homes(local.view, leaf.object_id)
+        return is_unable or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
 
     def reply_uncounted(self, renew: Renew, *, acting: bool) -> RenewReply:
         """Returns the answer to a claim that fails :meth:`counts`.

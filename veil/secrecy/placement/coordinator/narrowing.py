@@ -58,13 +58,7 @@ def choose_nodes(
     if not workload.envelope.apart or not asked or has_data(workload, group[0]):
         return AskedNodes(asked, exclusions)
     rows = view.nodes()
-    full_tally = Tally.of(
-        workload.envelope.apart,
-        rows,
-        eligible_peers,
-        _replicas_by_node(workload, group, holders, eligible_peers),
-        strangers_of(view, workload.object_id),
-    )
+    full_tally = tally_of(view, workload, group, holders)
     obstacle = NO_DOMAIN_LEFT
     for tally in [full_tally.strict] if group[0].relaxed else [full_tally, full_tally.strict]:
         if asked <= tally.barred_nodes({}, {}):
@@ -79,6 +73,15 @@ def choose_nodes(
             ]  # the offers keep the rules for any further domain
             return AskedNodes(asked - excluded_nodes(rows, eligible_peers, all_exclusions), all_exclusions, tally)
     return AskedNodes(asked, exclusions, obstacle=obstacle)
+
+
+def tally_of(
+    view: ClusterView, workload: AnchoredWorkload, group: Sequence[BacklogEntry], holders: Mapping[int, PeerId]
+) -> Tally:
+    """Returns the workload's rules, each with where the replicas outside ``group`` are."""
+    eligible_peers = eligible_nodes(view, workload.envelope)
+    held = _replicas_by_node(workload, group, holders, eligible_peers)
+    return Tally.of(workload.envelope.apart, view.nodes(), eligible_peers, held, strangers_of(view, workload.object_id))
 
 
 def has_data(workload: AnchoredWorkload, entry: BacklogEntry) -> bool:

@@ -44,6 +44,13 @@ TOO_FEW_TOGETHER = RoundObstacle(reasons.FEW_CANDIDATES, "too few nodes of other
 NO_NODE_LACKS = RoundObstacle(reasons.NO_NODE_FITS, "no node that lacks a replica can take one now")
 
 
+def no_candidates(sites: SiteRefusals, workload: AnchoredWorkload, replica: int) -> RoundObstacle:
+    """Returns the obstacle of a workload for which no node is eligible."""
+    requirement = "has its datasets and matches" if workload.envelope.datasets else "matches"
+    no_node = reasons.NO_CANDIDATES, f"no Active node {requirement} what its placement asks for"
+    return RoundObstacle(*sites.explain(workload, replica) or no_node)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoundPlan:
     """Holds what a round will be about once it has its turn. ``holders`` has the nodes of the workload's other replicas."""
@@ -72,9 +79,7 @@ class RoundOpenings:
         view = self.local.view
         profile = self.local.view.policy().profile
         if not (eligible_peers := eligible_nodes(view, workload.envelope)):
-            requirement = "has its datasets and matches" if workload.envelope.datasets else "matches"
-            no_candidates = reasons.NO_CANDIDATES, f"no Active node {requirement} what its placement asks for"
-            return RoundObstacle(*self._sites.explain(workload, group[0].wanted.replica) or no_candidates)
+            return no_candidates(self._sites, workload, group[0].wanted.replica)
         reach = group[0].reach or RoundReach.ALL
         if reach is RoundReach.ALL and not has_company(view, workload.object_id, workload.envelope):
             return TOO_FEW_SELECTED

@@ -9,8 +9,9 @@ from typing import Literal
 
 from veil.base.types import Digest, PeerId
 from veil.model.wire.codec import sha256
+from veil.model.wire.placement.home import HomeCountersign
 from veil.model.wire.placement.marks import MarkCountersign, MarkKeyRequest
-from veil.model.wire.placement.rounds import AnyBound, Bound, Countersign, KeyRequest, Leaf, transcript_root
+from veil.model.wire.placement.rounds import AnyBound, Countersign, KeyRequest, Leaf, transcript_root
 from veil.model.wire.placement.takeovers import TakeoverKeyRequest
 from veil.model.wire.signed import Signed
 
@@ -110,13 +111,17 @@ ChoiceProof = DecisionProof | MarkProof
 
 @dataclass(frozen=True, slots=True)
 class TakeoverProof:
-    """Shows that a node had a place for its replicas. No second coordinator signs for that."""
+    """Shows that a node had a place for its replicas, or is their owner's. A second coordinator signs only for the latter."""
 
     takeover: Signed
     members: tuple[int, ...]
+    has_places: bool
 
     def key_request(self, winner: PeerId, piece: Piece, bound: AnyBound | None = None) -> TakeoverKeyRequest:
-        return TakeoverKeyRequest(takeover=self.takeover, piece=piece, bound=bound if isinstance(bound, Bound) else None)
+        return TakeoverKeyRequest(takeover=self.takeover, piece=piece, bound=bound)
+
+    def countersign(self, leaves: tuple[Leaf, ...], after: int) -> HomeCountersign:
+        return HomeCountersign(offer=self.takeover, leaves=leaves, after=after)
 
 
 WinnerProof = ChoiceProof | TakeoverProof

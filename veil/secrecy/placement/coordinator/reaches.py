@@ -43,11 +43,16 @@ class Reaches:
         If the owner's nodes come first, their figures are rounded in favour of fitting, so that one decision is enough to find
         them full.
         """
-        is_own_first = self._wants_own_first(group, workload) and self._narrows(workload, RoundReach.ALL, RoundReach.OWN)
+        is_own_first = self.first_reach(group, workload) is RoundReach.OWN
         for entry in group:
             entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL
             entry.optimistic = entry.optimistic or is_own_first
             entry.began_at_home = is_own_first
+
+    def first_reach(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload) -> RoundReach:
+        """Returns the reach that :meth:`begin` sets."""
+        is_own_first = self._wants_own_first(group, workload) and self._narrows(workload, RoundReach.ALL, RoundReach.OWN)
+        return RoundReach.OWN if is_own_first else RoundReach.ALL
 
     def take_back(self, group: Sequence[BacklogEntry]) -> None:
         """Undoes :meth:`begin` while the round waits for its turn, so that replicas which are wanted meanwhile join it."""

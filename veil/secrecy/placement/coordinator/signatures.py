@@ -68,7 +68,7 @@ class Countersignatures:
         """
         proof = group[0].accepted.proof
         others = self.possible_signers(shard)
-        if not others or proof is None or isinstance(proof, TakeoverProof):
+        if not others or proof is None or (isinstance(proof, TakeoverProof) and proof.has_places):
             return []
         leaves = tuple(waiting.accepted.leaf for waiting in group)
         statement = self._countersigner.sign(shard, after, leaves)

@@ -16,7 +16,7 @@ from veil.secrecy.placement.coordinator.outcome import Accepted
 from veil.secrecy.placement.coordinator.proofs import WinnerProof
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.rules.eligibility import find_workload, is_guarded_at_home
 from veil.secrecy.placement.rules.ranking import shard_of
 
 
@@ -65,6 +65,8 @@ class Winners:
         workload = find_workload(self.local.view, ObjectId(bound.leaf.object_id))
         parts = self.local.parts_of(bound.leaf.epoch)
         if workload is None or not workload.envelope.template or proof is None or parts is None:
+            return effects
+        if is_guarded_at_home(self.local.view, workload.envelope):  # the winner asks its home nodes itself
             return effects
         if (request_id := (winner, bound.leaf.round, bound.root)) in self._key_requests:
             return effects

@@ -21,6 +21,7 @@ from veil.secrecy.placement.log.bindings import is_bound, is_signed_apart
 from veil.secrecy.placement.log.leaves import hash_of
 from veil.secrecy.placement.ports import ClusterView
 from veil.secrecy.placement.rules.eligibility import WORKLOAD
+from veil.secrecy.placement.rules.home import own_nodes, stays_at_home
 
 SIGNATURES_REMEMBERED = 65_536
 """How many verdicts on signatures are kept, because each renewal brings the same ones: about 30 MB at most."""
@@ -53,7 +54,23 @@ def is_listed(view: ClusterView, peer: bytes, object_id: bytes) -> bool:
     """True if ``peer`` is a member that the owner's present list of organisations admits. A deleted workload has no list."""
     node = view.nodes().members.get(PeerId(peer))
     workload = workload_of(view, object_id)
-    return node is not None and (workload is None or is_among(node, organisations_for(view, workload)))
+    if node is None or workload is None:
+        return node is not None
+    if stays_at_home(view, workload) and peer not in own_nodes(view, workload.object_id):
+        return False
+    return is_among(node, organisations_for(view, workload))
+
+
+def endorsing_homes(view: ClusterView, leaf: Leaf) -> tuple[PeerId, ...]:
+    """Returns the home nodes if the signature of one is enough for ``leaf``.
+
+    That is so on the owner's nodes, for a workload that was sealed without shares. It stays so once a committee has got some, so
+    that its replicas go on.
+    """
+    workload = workload_of(view, leaf.object_id)
+    if workload is None or not workload.unshared or leaf.peer not in own_nodes(view, workload.object_id):
+        return ()
+    return tuple(home for home in view.homes(workload.object_id) if home in view.nodes().members)
 
 
 def endorsement_of(view: ClusterView, leaf: Leaf) -> Endorsement | None:
@@ -65,12 +82,15 @@ def endorsement_of(view: ClusterView, leaf: Leaf) -> Endorsement | None:
 
 
 def is_endorsed(local: Local, claim: ReplicaClaim) -> bool:
-    """True if a threshold of one committee has signed the leaf: that takes as many organisations as decrypting does."""
+    """True if a threshold of one committee has signed the leaf: that takes as many organisations as decrypting does.
+
+    One of :func:`endorsing_homes` is enough too.
+    """
     statement = endorsement_of(local.view, claim.leaf) if claim.endorsements.signatures else None
     if statement is None:
         return False
     signatures = dict(claim.endorsements.signatures)
-    for members, threshold in local.recent_committees():
+    for members, threshold in (*local.recent_committees(), (endorsing_homes(local.view, claim.leaf), 1)):
         signers = [PeerId(member) for member in signatures.keys() & members]
         if sum(has_signed(local.cluster, statement, signer, signatures[signer]) for signer in signers) >= threshold:
             return True

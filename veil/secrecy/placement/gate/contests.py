@@ -1,7 +1,8 @@
 """Asks the committee which of two endorsed claims to a replica is the holder's.
 
 An endorsement does not expire, so a former holder can reach a node's gate before the present one does. The members hear
-holders themselves, and know to which node they gave the replica last.
+holders themselves, and know to which node they gave the replica last. Home nodes that guard a workload are asked in their
+place.
 """
 
 from dataclasses import dataclass, field
@@ -11,6 +12,7 @@ from veil.model.wire.placement.holders import HolderConfirmed, HolderQuestion
 from veil.model.wire.placement.rounds import Leaf
 from veil.secrecy.placement.effects import Effects, Send
 from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.rules.eligibility import guarding_homes
 
 ANSWER_RENEWALS = 3
 """For how many ``renew_s`` the answers to one question count."""
@@ -37,6 +39,8 @@ class Contests:
             question = HolderQuestion(leaf=leaf, nonce=self.local.random.bytes(16))
             contest = _Contest(question, now + ANSWER_RENEWALS * self.local.settings.renew_s)
             self._contests[leaf] = contest
+        if homes := guarding_homes(self.local.view, leaf.object_id):
+            return not contest.confirmed_by.isdisjoint(homes)
         if self.local.epoch is None:
             return False
         epoch = self.local.epoch.key_epoch
@@ -55,5 +59,6 @@ class Contests:
             if not contest.is_sent:
                 question = self.local.sign(contest.question)
                 contest.is_sent = True
-                effects += [Send(member, question) for member in sorted(self.local.committee())]
+                homes = guarding_homes(self.local.view, contest.question.leaf.object_id)
+                effects += [Send(guard, question) for guard in homes or sorted(self.local.committee())]
         return effects

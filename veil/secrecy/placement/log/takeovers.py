@@ -14,9 +14,13 @@ is a *place*, and the workload that may take it is its *heir*.
 
 The coordinator keeps the takeover in place of a transcript, and an audit names the earlier append. Its check is ``skipped`` once
 the pool or the earlier run is gone.
+
+A ``HomeOffer`` is a takeover without places, and goes the same way. Its ground is that the node is the owner's
+(:mod:`veil.secrecy.placement.rules.home`), which the node, each giver of a key and a second coordinator read from the chain. The
+node accepts what it has room for, as it does after a mark. A lying coordinator can so prefer the owner's nodes, and no others.
 """
 
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 from dataclasses import astuple
 from operator import le
 
@@ -25,16 +29,19 @@ from veil.errors import Untrusted, WireInvalid
 from veil.model.wire import compatibility
 from veil.model.wire.codec import canonical, encode, sha256
 from veil.model.wire.objects import Envelope, object_id
+from veil.model.wire.placement.home import HomeOffer
 from veil.model.wire.placement.next_run import LABEL_NEXT_RUN
-from veil.model.wire.placement.rounds import Bound, Open
+from veil.model.wire.placement.rounds import Bound, Leaf, Open
 from veil.model.wire.placement.takeovers import Takeover
-from veil.model.wire.signed import Signed, open_signed
+from veil.model.wire.signed import Signed
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import hash_of
+from veil.secrecy.placement.messages import read_signed
 from veil.secrecy.placement.ports import ClusterView
 from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, eligible_nodes, find_workload
 from veil.secrecy.placement.rules.groups import is_group
+from veil.secrecy.placement.rules.home import knows_work_at_home, own_nodes
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.rules.standby import always_signs
 
@@ -58,7 +65,7 @@ def can_take_over(envelope: Envelope) -> bool:
 def constraints_of(envelope: Envelope) -> Hashable:
     """Returns what a workload asks of its nodes. A place goes only to a replica that asks the same, so a change takes effect."""
     selection = (canonical(envelope.selected_labels), canonical(envelope.tolerations), repr(envelope.node_affinity))
-    trust = (envelope.vouched_labels, envelope.datasets, envelope.organisations)
+    trust = (envelope.vouched_labels, envelope.datasets, envelope.listed_organisations)
     return envelope.policy, envelope.region, envelope.anti_affinity, selection, trust
 
 
@@ -92,12 +99,16 @@ def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
     )
 
 
-def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:
+def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover | HomeOffer, Open]:
     """Returns a takeover, and an equivalent opening whose one candidate is its node. Raises SignatureInvalid, WireInvalid."""
-    takeover = open_signed(signed, cluster, Takeover)
-    nodes = {place.leaf.peer for place in takeover.places}
-    leaves = {hash_of(place.leaf) for place in takeover.places}
-    if len(nodes) > 1 or not len(leaves) == len(takeover.places) == len(set(takeover.replicas)) == len(takeover.replicas):
+    takeover = read_signed(signed, cluster)
+    if not isinstance(takeover, Takeover | HomeOffer):
+        raise WireInvalid(f"a {type(takeover).__name__} is no takeover")
+    nodes = {takeover.node} if isinstance(takeover, HomeOffer) else {place.leaf.peer for place in takeover.places}
+    counts = {len(takeover.replicas), len(set(takeover.replicas))}
+    if isinstance(takeover, Takeover):
+        counts |= {len(takeover.places), len({hash_of(place.leaf) for place in takeover.places})}
+    if len(nodes) > 1 or len(counts) > 1:
         raise WireInvalid("a takeover needs one place for each replica, all on one node")
     return takeover, Open(
         round=RoundId(transcript_of(signed)[:16]),
@@ -119,8 +130,37 @@ def transcript_of(signed: Signed) -> Digest:
     return sha256(b"veil/takeover.1" + encode(signed))
 
 
-def check_places(local: Local, takeover: Takeover, workload: AnchoredWorkload) -> None:
-    """Raises Untrusted unless the workload may take these places, by this node's own view."""
+def has_no_round(leaf: Leaf) -> bool:
+    """True if a takeover or a home offer has made the leaf."""
+    return leaf.transcript.startswith(leaf.round)
+
+
+def places_of(takeover: Takeover | HomeOffer) -> dict[int, Bound]:
+    """Returns the place that each replica takes over; none for a home offer."""
+    return dict(zip(takeover.replicas, takeover.places, strict=True)) if isinstance(takeover, Takeover) else {}
+
+
+def check_own_node(view: ClusterView, node: PeerId, workload: AnchoredWorkload, replicas: Collection[int]) -> None:
+    """Raises Untrusted unless ``node`` may get these replicas because it is their owner's, by this node's own view."""
+    if not knows_work_at_home(view):
+        raise Untrusted("the cluster's least version has no work at home")
+    if max(replicas) >= workload.envelope.replicas:
+        raise Untrusted("the chain has fewer replicas")
+    if node not in own_nodes(view, workload.object_id):
+        raise Untrusted("the node is not the owner's")
+    if node not in eligible_nodes(view, workload.envelope):
+        raise Untrusted("the node is not eligible")
+
+
+def check_ground(local: Local, takeover: Takeover | HomeOffer, workload: AnchoredWorkload) -> None:
+    """Raises Untrusted unless the workload may go to the takeover's node without a decision, by this node's own view."""
+    if isinstance(takeover, HomeOffer):
+        check_own_node(local.view, PeerId(takeover.node), workload, takeover.replicas)
+    else:
+        _check_places(local, takeover, workload)
+
+
+def _check_places(local: Local, takeover: Takeover, workload: AnchoredWorkload) -> None:
     if not are_allowed(local.view) or not can_take_over(workload.envelope):
         raise Untrusted("the workload needs a decision")
     if max(takeover.replicas) >= workload.envelope.replicas:

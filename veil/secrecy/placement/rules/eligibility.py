@@ -25,6 +25,7 @@ from veil.model.wire.nodes import CircuitInfo, KeyEpoch, Profile, labels_digest
 from veil.model.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, read_envelope
 from veil.model.wire.placement_rules import matches
 from veil.secrecy.placement.ports import ClusterView
+from veil.secrecy.placement.rules.home import own_nodes, stays_at_home
 from veil.secrecy.placement.rules.ranking import ACTIVE
 
 WORKLOAD = KINDS["Workload"]
@@ -78,11 +79,29 @@ def find_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnv
     return demand if demand is not None and (demand.object_id, demand.epoch) == (object_id, epoch) else None
 
 
+def is_guarded_at_home(view: ClusterView, envelope: Envelope) -> bool:
+    """True if the committee of the active epoch has no shares of the workload's keys, because only home nodes got these."""
+    if not envelope.unshared:
+        return False
+    epoch = view.active_epoch()
+    demand = find_demand(view, envelope.object_id, epoch.epoch) if epoch is not None else None
+    return demand is None or demand.resources != envelope.resources or not demand.shared_resources
+
+
+def guarding_homes(view: ClusterView, object_id: bytes) -> tuple[PeerId, ...]:
+    """Returns the workload's home nodes if they guard it; none where the committee does."""
+    workload = find_workload(view, ObjectId(object_id))
+    is_guarded = workload is not None and is_guarded_at_home(view, workload.envelope)
+    return view.homes(ObjectId(object_id)) if is_guarded else ()
+
+
 def find_workload_in_epoch(view: ClusterView, object_id: ObjectId, epoch: int) -> AnchoredWorkload | None:
     """Returns what :func:`find_workload` does, with an envelope that names the sealed parts for the committee of ``epoch``."""
     workload = find_workload(view, object_id)
     demand = find_demand(view, object_id, epoch)
     if workload is None or demand is None or demand.resources != workload.envelope.resources:
+        return workload
+    if is_guarded_at_home(view, workload.envelope):
         return workload
     resources = demand.shared_resources or workload.envelope.resources
     template = workload.envelope.template
@@ -93,6 +112,8 @@ def find_workload_in_epoch(view: ClusterView, object_id: ObjectId, epoch: int) -
 def eligible_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
     """Returns the nodes that a round may ask: the selected ones that have approved the owner for all its datasets."""
     nodes = selected_nodes(view, envelope, of_any_organisation=of_any_organisation)
+    if not of_any_organisation and stays_at_home(view, envelope):
+        nodes &= own_nodes(view, envelope.object_id)
     return nodes & approving_sites(view, envelope) if envelope.datasets else nodes
 
 

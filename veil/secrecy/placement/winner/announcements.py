@@ -3,18 +3,23 @@
 A member that hears a holder gives the replica's keys to no other node (:mod:`veil.secrecy.placement.committee.holders`). So while
 so many members answer that the others cannot reach the threshold, the holder knows that no other node can get its replicas. The
 committee then *guards* them.
+
+The home nodes of a workload that was sealed without shares are told of its replicas too, and of no others. Any of them can give
+its keys, so they guard it only while all of them answer (:mod:`veil.secrecy.placement.rules.home`).
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
-from veil.base.types import PeerId, ReplicaKey
+from veil.base.types import ObjectId, PeerId, ReplicaKey
 from veil.model.store.journal import Binding
 from veil.model.wire.placement.holders import HELD_MAX, EndorsedHolding, HoldingHeard, digest_of, name_of
 from veil.model.wire.placement.rounds import Leaf
 from veil.secrecy.placement.effects import AnnounceHolding, Effects
-from veil.secrecy.placement.gate.claims import ReplicaClaim
+from veil.secrecy.placement.gate.claims import ReplicaClaim, workload_of
 from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.rules.eligibility import is_guarded_at_home
 from veil.secrecy.placement.winner.endorsements import claim_of
 
 NEVER_S = float("-inf")
@@ -33,10 +38,19 @@ class _Member:
     """True if it has agreed to the last announcement."""
     agreed_s: float = NEVER_S
     """When the newest announcement that it agreed to was sent."""
+    unbroken_since_s: float = NEVER_S
+    """Since when it has counted this node as a holder without a break."""
     has_probed: bool = False
     freed: list[Leaf] = field(default_factory=list)
     succeeded: list[Leaf] = field(default_factory=list)
     """``freed`` and ``succeeded`` hold the leaves that the member has not confirmed yet."""
+
+
+class _Homes(NamedTuple):
+    """Says which home nodes hear of a workload's replicas, and whether they guard it."""
+
+    peers: tuple[PeerId, ...] = ()
+    are_guards: bool = False
 
 
 class Announcements:
@@ -45,8 +59,12 @@ class Announcements:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._members: dict[PeerId, _Member] = {}
-        self._since_s: dict[ReplicaKey, float] = {}
-        """When each replica was first announced."""
+        self._since_s: dict[ReplicaKey, tuple[_Homes, float]] = {}
+        """When each replica was first announced to those that guard it now."""
+        self._homes: dict[bytes, _Homes] = {}
+        """Caches each workload's home nodes until the view changes."""
+        self._told_homes: set[PeerId] = set()
+        """The home nodes that were told of a replica. They stay, so that they also hear of its end."""
         self._unbroken_since_s = NEVER_S
         self._moving: list[Binding] = []
 
@@ -55,12 +73,53 @@ class Announcements:
         now = self.local.now()
         kept = list(bindings)[:HELD_MAX]
         self._moving = list(moving)[: HELD_MAX - len(kept)]
-        self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
-        self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
+        self._note_kept(kept, now)
+        self._told_homes.update(*(self._homes_of(binding.object_id).peers for binding in (*kept, *self._moving)))
+        committee = self.local.committee()
+        self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(committee | self._told_homes)}
         proofs = frozenset(binding.bound for binding in kept)
-        return [self._announce(peer, kept) for peer, member in self._members.items() if self._is_due(member, proofs)]
+        effects: Effects = []
+        for peer, member in self._members.items():
+            if peer in committee:
+                effects += [self._announce(peer, kept, self._moving)] if self._is_due(member, proofs, self._moving) else []
+            else:
+                effects += self._tell_home(peer, kept)
+        return effects
 
-    def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
+    def view_changed(self) -> None:
+        self._homes = {}
+        self._told_homes.intersection_update(self.local.view.nodes().members)
+
+    def _note_kept(self, kept: list[Binding], now: float) -> None:
+        before = self._since_s
+        self._since_s = {}
+        for binding in kept:
+            homes = self._homes_of(binding.object_id)
+            guards = homes if homes.are_guards else _Homes()
+            earlier = before.get(binding.key)
+            self._since_s[binding.key] = earlier if earlier is not None and earlier[0] == guards else (guards, now)
+
+    def _homes_of(self, object_id: bytes) -> _Homes:
+        if object_id not in self._homes:
+            view = self.local.view
+            workload = workload_of(view, object_id)
+            if workload is not None and workload.unshared:
+                self._homes[object_id] = _Homes(view.homes(ObjectId(object_id)), is_guarded_at_home(view, workload))
+            else:
+                self._homes[object_id] = _Homes()
+        return self._homes[object_id]
+
+    def _tell_home(self, home: PeerId, kept: list[Binding]) -> Effects:
+        """Returns the announcement that is due for a home node outside the committee."""
+        kept = [binding for binding in kept if home in self._homes_of(binding.object_id).peers]
+        moving = [binding for binding in self._moving if home in self._homes_of(binding.object_id).peers]
+        proofs = frozenset(binding.bound for binding in kept)
+        return [self._announce(home, kept, moving)] if self._is_due(self._members[home], proofs, moving) else []
+
+    def _hearers_of(self, leaf: Leaf) -> set[PeerId]:
+        return self.local.committee().union(self._homes_of(leaf.object_id).peers)
+
+    def _is_due(self, member: _Member, proofs: frozenset[bytes], moving: list[Binding]) -> bool:
         """True if the member gets an announcement now.
 
         An empty one is repeated until the member has it, or until a lease has passed since the last one that it agreed to.
@@ -70,13 +129,13 @@ class Announcements:
         if member.has_probed or member.proofs not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
-        pause_s = settings.renew_s * (settings.quiet_renewals if member.is_sure and not self._moving else 1)
-        return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + pause_s
+        pause_s = settings.renew_s * (settings.quiet_renewals if member.is_sure and not moving else 1)
+        return (bool(proofs or moving or member.freed) or is_unsure) and now >= member.sent_s + pause_s
 
-    def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
+    def _announce(self, peer: PeerId, kept: list[Binding], moving: list[Binding]) -> AnnounceHolding:
         member = self._members[peer]
         claims: dict[bytes, ReplicaClaim] = {}
-        for binding in [*kept, *self._moving]:
+        for binding in [*kept, *moving]:
             claim = claim_of(binding)
             claims[name_of(binding.bound, claim.endorsements)] = claim
         is_whole = member.proofs is None or not claims
@@ -90,7 +149,7 @@ class Announcements:
             freed=tuple(member.freed),
             succeeded=tuple(member.succeeded),
             endorsements=tuple(claim.endorsements for claim in added),
-            moving=tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving),
+            moving=tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in moving),
         )
         member.proofs = frozenset(binding.bound for binding in kept)
         member.names = frozenset(claims)
@@ -101,13 +160,14 @@ class Announcements:
 
     def free(self, leaf: Leaf) -> None:
         """Tells all members, until they answer, that a replica which runs at most once may be placed again."""
-        for member in self._members.values():
+        for peer in self._hearers_of(leaf).intersection(self._members):
+            member = self._members[peer]
             member.freed = [*member.freed, leaf][-HELD_MAX:]
             member.sent_s = NEVER_S
 
     def note_success(self, leaf: Leaf) -> None:
         """Tells all members, until they answer, that a replica which runs at most once has succeeded."""
-        for peer in self.local.committee():
+        for peer in self._hearers_of(leaf):
             member = self._members.setdefault(peer, _Member())
             if leaf not in member.succeeded:
                 member.succeeded = [*member.succeeded, leaf][-HELD_MAX:]
@@ -129,14 +189,23 @@ class Announcements:
             member.proofs = None
             return
         member.succeeded = [leaf for leaf in member.succeeded if leaf not in announcement.holding.succeeded]
-        if self.local.now() >= self.guarded_until_s:
+        if self.local.now() >= self._committee_guards_until_s():
             self._unbroken_since_s = self.local.now()
+        if self.local.now() >= member.agreed_s + self.local.settings.holder_silent_s:
+            member.unbroken_since_s = self.local.now()
         member.agreed_s = max(member.agreed_s, announcement.sent_s)
         member.is_sure = member.agreed_s == member.sent_s
 
-    @property
-    def guarded_until_s(self) -> float:
-        """Returns until when so many members count this node as a holder that the others cannot give a key away."""
+    def guarded_until_s(self, key: ReplicaKey) -> float:
+        """Returns until when so many of its guards count this node as a holder that the others cannot give a key away."""
+        if not self._homes_of(key.object_id).are_guards:
+            return self._committee_guards_until_s()
+        return min((home.agreed_s for home in self._home_guards(key)), default=NEVER_S) + self.local.settings.holder_silent_s
+
+    def _home_guards(self, key: ReplicaKey) -> list[_Member]:
+        return [self._members.get(peer, _Member()) for peer in self._homes_of(key.object_id).peers]
+
+    def _committee_guards_until_s(self) -> float:
         if self.local.epoch is None:
             return NEVER_S
         epoch = self.local.epoch.key_epoch
@@ -145,6 +214,9 @@ class Announcements:
 
     def guarded_since_s(self, key: ReplicaKey) -> float:
         """Returns since when, without a break, no other node can have got the replica's keys; infinite if one may now."""
-        if key not in self._since_s or self.local.now() >= self.guarded_until_s:
+        if key not in self._since_s or self.local.now() >= self.guarded_until_s(key):
             return float("inf")
-        return max(self._since_s[key], self._unbroken_since_s)
+        guards, since_s = self._since_s[key]
+        if not guards.are_guards:
+            return max(since_s, self._unbroken_since_s)
+        return max([since_s, *(home.unbroken_since_s for home in self._home_guards(key))])

@@ -13,10 +13,11 @@ from functools import partial
 
 from veil.base.bounded_dict import BoundedDict
 from veil.base.types import Digest, Figures, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
-from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
+from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, Untrusted, WireInvalid
 from veil.model.store.journal import Binding
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import Resources, SealedPart
+from veil.model.wire.placement.home import HomeKeyRequest, HomeOffer
 from veil.model.wire.placement.marks import MarkBoxes
 from veil.model.wire.placement.rounds import Accept, Bound, Commit, ContentKeyShare, Decline, Inputs, Leaf, Offer, Open, Telemetry
 from veil.model.wire.placement.takeovers import TakeoverKeyRequest
@@ -25,7 +26,7 @@ from veil.model.wire.steering import is_at
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.effects import Effects, FetchContent, Send
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.log.takeovers import read_takeover, transcript_of
+from veil.secrecy.placement.log.takeovers import check_own_node, places_of, read_takeover, transcript_of
 from veil.secrecy.placement.messages import COVER_ROUND, read_commits, read_opening
 from veil.secrecy.placement.ports import CapacityPort, CounterTable, EpochParts
 from veil.secrecy.placement.rules.apart import NodeShare
@@ -36,6 +37,7 @@ from veil.secrecy.placement.rules.eligibility import (
     eligible_nodes,
     find_workload,
     find_workload_in_epoch,
+    guarding_homes,
     marks_asked,
 )
 from veil.secrecy.placement.rules.groups import is_group
@@ -50,7 +52,7 @@ from veil.secrecy.placement.winner.holdings import Holdings
 from veil.secrecy.placement.winner.holds import Holds
 from veil.secrecy.placement.winner.marks import OwnMarks
 from veil.secrecy.placement.winner.name_reuse import EnteredLives
-from veil.secrecy.placement.winner.opening import is_asked_for, is_member, open_with
+from veil.secrecy.placement.winner.opening import is_asked_for, may_give, open_with
 from veil.secrecy.placement.winner.own_rules import OwnRules
 from veil.secrecy.placement.winner.owner_news import OwnerNews
 from veil.secrecy.placement.winner.pads import OwnPads, RoundTelemetry
@@ -69,6 +71,9 @@ Round robin goes by this counter, and ignores other owners' replicas, so that th
 EVICTED = "evicted-until-s-"
 """With a workload's id, this names the counter with the Unix second until which none of its replicas is taken."""
 
+KEY_REQUESTS_MAX = 4
+"""How often this node asks for a key within ``offer_s``: a guard may have been about to take another one's place."""
+
 EVICTED_FOR_S = 3600
 """How long an evicted workload is kept off: enough for others to have taken it, and it comes back where no other node can."""
 
@@ -78,6 +83,7 @@ class _Commitment:
     """A round whose opening was answered with a commitment."""
 
     opened: Signed
+    object_id: bytes
     coordinator: PeerId
     telemetry: RoundTelemetry
     commit: Send
@@ -96,11 +102,14 @@ class _PendingOffer:
     shares: dict[int, bytes] = field(default_factory=dict)
     answer: Send | None = None
     places: dict[int, Bound] = field(default_factory=dict)
-    """The place that each replica takes over; none in a round."""
+    """The place that each replica takes over; none in a round, or of a home offer."""
+    has_round: bool = True
+    ask_s: float = 0.0
+    """When this node next asks for the key, where that is not the coordinator's task."""
 
 
 class Candidate:
-    """Answers Open, Inputs, MarkBoxes, Offer and Takeover. :class:`Holdings` handles all that follows an acceptance."""
+    """Answers Open, Inputs, MarkBoxes, Offer and takeovers. :class:`Holdings` handles all that follows an acceptance."""
 
     def __init__(
         self,
@@ -132,13 +141,15 @@ class Candidate:
         """Key shares that came before their offer."""
         self._deferred_openings = BoundedDict[RoundId, tuple[PeerId, Open, Signed]](ROUNDS_HELD_MAX)
         """Openings of workloads that are not in this view yet, or that came before this node's first pads."""
+        self._deferred_takeovers = BoundedDict[RoundId, tuple[PeerId, Signed]](ROUNDS_HELD_MAX)
+        """Takeovers and home offers whose template is not in this view yet."""
         self._marks = OwnMarks(local)
         self._cover_s = 0.0
 
     @property
     def waits_for_chain(self) -> bool:
         """True if an opening could not be answered yet."""
-        return bool(self._deferred_openings)
+        return bool(self._deferred_openings or self._deferred_takeovers)
 
     def room_freed(self, workload: ObjectId) -> None:
         """Announces the room that a workload has left to the coordinators that can use it."""
@@ -175,7 +186,7 @@ class Candidate:
             self._deferred_openings[round] = (sender, opened, signed)
             return []
         commit = self.local.send(sender, Commit(round=round, telemetry=telemetry.digest))
-        self._rounds[round] = _Commitment(signed, sender, telemetry, commit)
+        self._rounds[round] = _Commitment(signed, opened.object_id, sender, telemetry, commit)
         self.local.traits.answered(workload.object_id)
         self._owner_news.note_round(opened)
         return [commit]
@@ -342,35 +353,75 @@ class Candidate:
         self._offers[round, offer.replicas] = pending
         early = self._early_shares.pop(round, {}).values()
         pending.shares = {share.member: share.share for share in early if share.part == workload.envelope.resources}
-        return [FetchContent(Digest(workload.envelope.resources), workload=workload.object_id), *renewals]
+        fetch = FetchContent(Digest(workload.envelope.resources), workload=workload.object_id)
+        return [fetch, *self._ask_for_key(pending), *renewals]
 
     def on_takeover(self, sender: PeerId, signed: Signed) -> Effects:
-        """Asks the committee for the key of the resources, if the places are still free. Raises WireInvalid."""
+        """Asks for the key of the resources, if the places are still free or this node is the owner's. Raises WireInvalid."""
         takeover, opened = read_takeover(signed, self.local.cluster)
         round = RoundId(opened.round)
-        parts = self.local.parts_of(opened.epoch)
         is_ranked = self.local.ranking.may_coordinate(sender, Shard(opened.shard), Term(opened.term))
         is_in_time = self.local.wall_s() <= opened.expires_s <= self.local.latest_end_s()
-        if parts is None or not is_ranked or not is_in_time or opened.candidates != (self.local.peer,):
+        if not is_ranked or not is_in_time or opened.candidates != (self.local.peer,):
             return []
-        previous = self._offers.get((round, opened.replicas))
-        if previous is not None and previous.answer is not None:
-            return [previous.answer]
+        if (previous := self._offers.get((round, opened.replicas))) is not None:
+            return [previous.answer] if previous.answer is not None else []
         workload = find_workload_in_epoch(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if workload is None or workload.generation < opened.generation:
-            return []  # the coordinator repeats the takeover
-        checked = all(place.leaf.checked for place in takeover.places)
-        offer = Offer(open=signed, transcript=transcript_of(signed), place=0, replicas=opened.replicas, checked=checked)
-        if workload.generation > opened.generation or not all(self.vacancies.has(place, workload) for place in takeover.places):
-            return [self._decline(sender, offer, round, reasons.STALE)]
-        places = dict(zip(opened.replicas, takeover.places, strict=True))
-        deadline_s = self.local.now() + self.local.settings.offer_s
-        self._offers[round, opened.replicas] = previous or _PendingOffer(
-            offer, opened, sender, workload, deadline_s, places=places
+            self._deferred_takeovers[round] = sender, signed
+            return []
+        places = places_of(takeover)
+        offer = Offer(
+            open=signed,
+            transcript=transcript_of(signed),
+            place=0,
+            replicas=opened.replicas,
+            checked=all(place.leaf.checked for place in places.values()),
+            held=isinstance(takeover, HomeOffer) and takeover.held,
         )
-        request = self.local.sign(TakeoverKeyRequest(takeover=signed, piece="resources"))
-        fetch = FetchContent(Digest(workload.envelope.resources), workload=workload.object_id)
-        return [fetch, *(Send(PeerId(peer), request) for peer in parts.key_epoch.committee)]
+        if workload.generation > opened.generation or not all(self.vacancies.has(place, workload) for place in places.values()):
+            return [self._decline(sender, offer, round, reasons.STALE)]
+        if not places and (refusal := self._refuse_home_offer(sender, offer, opened, workload)):
+            return refusal
+        deadline_s = self.local.now() + self.local.settings.offer_s
+        pending = _PendingOffer(offer, opened, sender, workload, deadline_s, places=places, has_round=False)
+        self._offers[round, opened.replicas] = pending
+        return [FetchContent(Digest(workload.envelope.resources), workload=workload.object_id), *self._ask_for_key(pending)]
+
+    def _refuse_home_offer(self, sender: PeerId, offer: Offer, opened: Open, workload: AnchoredWorkload) -> Effects:
+        """Declines a home offer that needs no key to be answered. Another owner's gets an answer that says nothing of room."""
+        round = RoundId(opened.round)
+        try:
+            check_own_node(self.local.view, self.local.peer, workload, opened.replicas)
+        except Untrusted as error:
+            log.info("a home offer of %s is declined: %s", sender.hex()[:16], error.message)
+            return [self._decline(sender, offer, round, reasons.STALE)]
+        self._owner_news.note_round(opened)
+        if held := [key for key in map(opened.key_of, opened.replicas) if self._holdings.holds(key)]:
+            renewals = [effect for key in held for effect in self._holdings.renew_now(key)]
+            return [*renewals, self._decline(sender, offer, round, reasons.ALREADY_BOUND)]
+        if self._share(workload, opened).is_exceeded:
+            return [self._decline(sender, offer, round, reasons.CAPACITY_SHORT)]
+        return []
+
+    def _ask_for_key(self, pending: _PendingOffer) -> Effects:
+        """Asks the workload's guards for the key of the resources. In a round the coordinator asks the committee."""
+        opened = pending.open
+        pending.ask_s = self.local.now() + self.local.settings.offer_s / KEY_REQUESTS_MAX
+        if homes := guarding_homes(self.local.view, opened.object_id):
+            request = HomeKeyRequest(
+                round=opened.round,
+                object_id=opened.object_id,
+                generation=opened.generation,
+                replicas=pending.offer.replicas,
+                coordinator=pending.coordinator,
+            )
+            return [self.local.send(home, request) for home in homes]
+        parts = self.local.parts_of(opened.epoch)
+        if pending.has_round or parts is None:
+            return []
+        signed = self.local.sign(TakeoverKeyRequest(takeover=pending.offer.open, piece="resources"))
+        return [Send(PeerId(peer), signed) for peer in parts.key_epoch.committee]
 
     def on_content(self, digest: Digest, content: bytes | None) -> Effects:
         """Takes the sealed part of an offer."""
@@ -387,16 +438,17 @@ class Candidate:
         return effects
 
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
-        """Takes one share of the key, from the committee member whose index it names."""
+        """Takes one share of the key, from a guard of the workload."""
         round = RoundId(share.round)
-        if share.piece != "resources" or not is_member(self.local, sender, share.member):
+        if share.piece != "resources":
             return []
         waiting = [pending for (offer_round, _), pending in self._offers.items() if offer_round == round and not pending.answer]
-        if not waiting and round in self._rounds:
+        commitment = self._rounds.get(round)
+        if not waiting and commitment is not None and may_give(self.local, sender, share, commitment.object_id):
             self._early_shares.setdefault(round, {})[share.member] = share
         effects: Effects = []
         for pending in waiting:
-            if share.part == pending.workload.envelope.resources:
+            if share.part == pending.workload.envelope.resources and may_give(self.local, sender, share, pending.open.object_id):
                 pending.shares[share.member] = share.share
                 effects += self._try_to_answer(pending)
         return effects
@@ -406,9 +458,14 @@ class Candidate:
         deferred = self._deferred_openings
         self._deferred_openings = BoundedDict(ROUNDS_HELD_MAX)
         effects: Effects = [effect for opening in deferred.values() for effect in self.on_open(*opening)]
+        takeovers = self._deferred_takeovers
+        self._deferred_takeovers = BoundedDict(ROUNDS_HELD_MAX)
+        effects += [effect for takeover in takeovers.values() for effect in self.on_takeover(*takeover)]
         for pending in self._offers.values():
             if pending.answer is not None:
                 continue
+            if pending.ask_s <= self.local.now() < pending.deadline_s:
+                effects += self._ask_for_key(pending)
             if self.local.now() >= pending.deadline_s:
                 effects.append(self._answer(pending, self._decline_pending(pending, reasons.KEY_UNAVAILABLE)))
             elif pending.part is None:
@@ -425,10 +482,10 @@ class Candidate:
             resources = decode(plaintext, Resources)
         except WireInvalid:
             return [self._answer(pending, self._decline_pending(pending, reasons.KEY_UNAVAILABLE))]
-        if not pending.places and not is_asked_for(self.local, pending.open, resources, key):
+        if pending.has_round and not is_asked_for(self.local, pending.open, resources, key):
             log.warning("round %s asked for resources that differ from its workload's", pending.open.round.hex()[:8])
             return [self._answer(pending, self._decline_pending(pending, reasons.DEMAND_NOT_ANCHORED))]
-        if not pending.places and not self._marks.allow(pending.open, pending.offer):
+        if pending.has_round and not self._marks.allow(pending.open, pending.offer):
             log.warning("round %s: this node showed no mark for its offer", pending.open.round.hex()[:8])
             return [self._answer(pending, self._decline_pending(pending, reasons.KEY_UNAVAILABLE))]
         if (refusal := self._rules.refusal(pending.coordinator, pending.open, pending.workload, resources.needs)) is not None:

@@ -7,7 +7,7 @@ from veil.model.store.journal import Binding
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.placement.endorsements import SIGNATURES_MAX, UNENDORSED, Endorsements
 from veil.model.wire.placement.rounds import read_bound
-from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of, has_signed
+from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of, endorsing_homes, has_signed
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.leaves import PROOFS_REMEMBERED, leaf_of
 
@@ -26,7 +26,8 @@ def add_signature(local: Local, binding: Binding, member: PeerId, signature: byt
     """Returns the binding's encoded endorsements, with the signature if it is new and right. The oldest make room for it."""
     signatures = claim_of(binding).endorsements.signatures
     statement = endorsement_of(local.view, leaf_of(binding.leaf))
-    if statement is None or member in dict(signatures) or member not in local.committee():
+    is_guard = member in local.committee() or member in endorsing_homes(local.view, leaf_of(binding.leaf))
+    if statement is None or member in dict(signatures) or not is_guard:
         return binding.endorsements
     if not has_signed(local.cluster, statement, member, signature):
         return binding.endorsements

@@ -29,6 +29,7 @@ from veil.model.wire.objects import Resources, SealedPart
 from veil.model.wire.peers.status import HeldRecords, StatusRecord
 from veil.model.wire.placement.endorsements import EndorsedLeaves
 from veil.model.wire.placement.holdings import ShardEnd
+from veil.model.wire.placement.home import HomeKeyRequest
 from veil.model.wire.placement.renewals import RENEWALS_MAX
 from veil.model.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, Open, RenewReply
 from veil.secrecy.placement import reasons
@@ -39,7 +40,7 @@ from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import key_of, leaf_is_appended, leaf_of
 from veil.secrecy.placement.log.tails import LogTails
 from veil.secrecy.placement.ports import BindingTable, CapacityPort
-from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, runs_once
+from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, guarding_homes, runs_once
 from veil.secrecy.placement.rules.groups import is_trial
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.settings import ANSWER_MAX_S
@@ -47,7 +48,7 @@ from veil.secrecy.placement.winner.announcements import Announcements
 from veil.secrecy.placement.winner.dismissals import Dismissals
 from veil.secrecy.placement.winner.endorsements import add_signature, claim_of
 from veil.secrecy.placement.winner.fencing import START_LEASES, ChainFreshness, Permit, Tenure, has_once, is_fenced
-from veil.secrecy.placement.winner.opening import is_member, open_with
+from veil.secrecy.placement.winner.opening import may_give, open_with
 from veil.secrecy.placement.winner.renewals import RenewalSchedule, bound_of
 
 log = logging.getLogger(__name__)
@@ -87,6 +88,8 @@ class _Progress:
     """Why no other node has taken it over yet, as a coordinator last reported."""
     keyless_since_s: float | None = None
     """Since when only the endorsements, or the key of a confidential template, are missing."""
+    ask_home_s: float = 0.0
+    """When the home nodes are next asked for the template's key, where they give it."""
     tenure: Tenure | None = None
     """How long this node may run it; None until it is bound."""
     is_retired: bool = False
@@ -304,10 +307,12 @@ class Holdings:
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
         """Takes a share of the key of a confidential template, for all replicas of the round."""
         effects: Effects = []
-        if share.piece != "template" or not is_member(self.local, sender, share.member):
+        if share.piece != "template":
             return effects
         for key, binding in list(self._held.items()):
             if binding.template or leaf_of(binding.leaf).round != share.round:
+                continue
+            if not may_give(self.local, sender, share, key.object_id):
                 continue
             if self._progress[key].content is None:
                 effects += self._fetch_template(key, binding)
@@ -407,6 +412,8 @@ class Holdings:
 
     def look_again(self, *, view_changed: bool = True) -> Effects:
         """Advances the bindings after the view or the clock has moved; the clock alone does nothing to what is bound."""
+        if view_changed:
+            self.announcements.view_changed()
         due = [key for key, binding in self._held.items() if view_changed or binding.state != "bound"]
         effects = [effect for key in due for effect in self._advance(key)]
         self._fence(view_changed=view_changed)
@@ -445,7 +452,7 @@ class Holdings:
             before = tenure.permit
             if now >= tenure.alone_s and self._is_guarded(self._held[key]):
                 tenure.confirm(
-                    self._tails.new_appends(shard), self.announcements.guarded_until_s - settings.lease_s, settings.lease_s
+                    self._tails.new_appends(shard), self.announcements.guarded_until_s(key) - settings.lease_s, settings.lease_s
                 )
             tenure.update(self._tails.new_appends(shard), now, self._freshness.read_s, settings.lease_s)
             if tenure.permit != before:
@@ -581,7 +588,24 @@ class Holdings:
             progress.keyless_since_s = now if progress.keyless_since_s is None else progress.keyless_since_s
             if now - progress.keyless_since_s > self.local.settings.lease_s:
                 return self._end(key, reasons.KEY_UNAVAILABLE)
-        return self._fetch_template(key, binding)
+        return self._fetch_template(key, binding) + self._ask_homes(key, binding)
+
+    def _ask_homes(self, key: ReplicaKey, binding: Binding) -> Effects:
+        """Asks for a sealed template's key where home nodes give it. The committee is asked by the coordinator."""
+        progress = self._progress[key]
+        if binding.template or progress.sealed is None or self.local.now() < progress.ask_home_s:
+            return []
+        progress.ask_home_s = self.local.now() + self.local.settings.bound_retry_s
+        bound = bound_of(binding.bound)
+        request = HomeKeyRequest(
+            round=bound.leaf.round,
+            object_id=key.object_id,
+            generation=key.generation,
+            replicas=(key.replica,),
+            coordinator=bytes(32),
+            bound=bound,
+        )
+        return [self.local.send(home, request) for home in guarding_homes(self.local.view, key.object_id)]
 
     def _end(self, key: ReplicaKey, reason: str) -> Effects:
         binding = self._held[key]

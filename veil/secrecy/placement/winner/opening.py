@@ -15,14 +15,15 @@ from veil.base.types import Digest, ObjectId, PeerId, Secret
 from veil.errors import LimitExceeded, Untrusted
 from veil.model.wire.codec import decode, sha256
 from veil.model.wire.objects import Demand, Resources, SealedPart
-from veil.model.wire.placement.rounds import Open
+from veil.model.wire.placement.rounds import ContentKeyShare, Open
 from veil.model.wire.sealed import open_part
 from veil.secrecy.fhe.sharing import join_secret
 from veil.secrecy.objects.padded import matches_resources
 from veil.secrecy.objects.sealing import demand_of
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.ports import EpochParts
-from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.rules.eligibility import find_workload, guarding_homes, is_guarded_at_home
+from veil.secrecy.placement.rules.home import own_nodes
 
 log = logging.getLogger(__name__)
 
@@ -30,19 +31,29 @@ CHOICES_MAX = 512
 """How many choices of shares are tried: all for a committee of up to 11, and enough for one wrong share in any."""
 
 
-def is_member(local: Local, peer: PeerId, member: int) -> bool:
-    """True if ``peer`` is the committee's ``member`` (1-based) in the present epoch or the last. A wrong share opens nothing."""
+def may_give(local: Local, peer: PeerId, share: ContentKeyShare, object_id: bytes) -> bool:
+    """True if ``peer`` is a home node that guards the workload, or else the member whose index ``share`` names.
+
+    That may be a member of the present epoch or the last. A wrong share opens nothing.
+    """
+    if homes := guarding_homes(local.view, object_id):
+        return peer in homes
     committees = [parts.key_epoch.committee for parts in (local.epoch, local.last_epoch) if parts is not None]
-    return any(committee[member - 1 : member] == (peer,) for committee in committees)
+    return any(committee[share.member - 1 : share.member] == (peer,) for committee in committees)
 
 
 def is_asked_for(local: Local, opened: Open, figures: Resources, key: Secret) -> bool:
-    """True if the round's demand matches ``figures``, which ``key`` opened, or if its epoch is too old to check that."""
+    """True if the round's demand matches ``figures``, which ``key`` opened, or if its epoch is too old to check that.
+
+    The demand of a workload that home nodes guard is blank, and only the owner's nodes are asked with it.
+    """
     object_id = ObjectId(opened.object_id)
     parts = local.parts_of(opened.epoch)
     workload = find_workload(local.view, object_id)
     if parts is None or workload is None:
         return False
+    if is_guarded_at_home(local.view, workload.envelope):
+        return local.peer in own_nodes(local.view, object_id)
     if parts.encryptor.pads_demands:
         demand = local.demands.get(Digest(opened.demand))
         return demand is not None and _padded_demand_matches(demand, figures, parts, key)

@@ -2,9 +2,9 @@
 
 from tests.unit.secrecy.placement.simulator.doubles import key_epoch_of, parts_of
 from tests.unit.secrecy.placement.simulator.table import Asked
-from veil.model.wire.placement.rounds import Release, Withheld
+from veil.model.wire.placement.rounds import ContentKeyShare, Release, Withheld
 from veil.secrecy.placement import reasons
-from veil.secrecy.placement.winner.opening import is_member
+from veil.secrecy.placement.winner.opening import may_give
 
 
 def rotate(table, local, number=0, *, overlap=True):
@@ -56,6 +56,11 @@ def test_parts_are_found_by_their_epoch(table):
     assert local.parts_of(3) is None
     local.last_epoch = None
     assert local.parts_of(1) is None
+
+
+def is_member(local, peer, member):
+    share = ContentKeyShare(round=bytes(16), piece="resources", part=bytes(32), member=member, share=b"")
+    return may_give(local, peer, share, bytes(32))
 
 
 def test_shares_are_taken_from_members_of_both_committees(table):

@@ -574,6 +574,9 @@ class StaticView:
         self.callbacks.append(callback)
         return lambda: self.callbacks.remove(callback)
 
+    def active_epoch(self):
+        return self.epoch
+
     def key_epoch(self):
         return self.epoch
 

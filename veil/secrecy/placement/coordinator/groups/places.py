@@ -8,6 +8,7 @@ from veil.model.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, R
 from veil.secrecy.placement.coordinator.appends import EXPIRY_MARGIN_S, WaitingLeaf
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.rules.home import NO_EPOCH
 
 KEEP_SHARE = 1 / 6
 """After this share of ``reserve_s`` a winner is asked to keep its places. Five requests in a row may be lost."""
@@ -110,7 +111,8 @@ class HeldPlaces:
     def _is_lost(self, place: _Place) -> bool:
         """True if the place is about to end, or members could not give its winner the template's key any more."""
         is_ending = self.local.wall_s() + EXPIRY_MARGIN_S >= place.expires_s
-        return is_ending or self.local.parts_of(place.waiting.accepted.leaf.epoch) is None
+        epoch = place.waiting.accepted.leaf.epoch
+        return is_ending or (epoch != NO_EPOCH and self.local.parts_of(epoch) is None)
 
     def _take_due(self, places: Iterable[_Place], again_s: float) -> list[tuple[PeerId, RoundPlaces]]:
         """Returns the places whose winners are to be asked now, one item for each winner and round."""

@@ -65,7 +65,7 @@ class SearchHost:
     circumstances: Callable[[ReplicaKey], object]
     """Returns what an attempt's outcome depends on, beside capacities."""
     withdraw: Callable[[ReplicaKey], None]
-    """Takes a replica out of the open rounds."""
+    """Takes a replica out of the open rounds and home offers."""
     appending: Callable[[], Collection[ReplicaKey]]
     """Returns the replicas whose leaves are on their way to being bound."""
     append: Callable[[Sequence[WaitingLeaf]], None]
@@ -127,16 +127,20 @@ class GroupSearches:
             return reasons.PLACING, "it waits for its turn: places for another group are being found"
         return None
 
-    def note_round(self, workload: AnchoredWorkload, opened: Open, marks: int) -> None:
-        """Notes a round for missing replicas. The first one begins the search, for all replicas that are missing."""
-        if not is_group(workload.envelope):
-            return
-        if self._search is None:
+    def begin(self, workload: AnchoredWorkload) -> None:
+        """Begins the search of a group at its first round or home offer, for all replicas that are missing."""
+        if is_group(workload.envelope) and self._search is None:
             base = self._host.shards.foreign_appends(shard_of(workload.object_id))
-            circumstances = self._host.circumstances(opened.key_of(0))
+            circumstances = self._host.circumstances(ReplicaKey(workload.object_id, workload.generation, 0))
             self._search = _Search(workload, base, circumstances, HeldPlaces(self.local))
             for entry in self._unbound_entries(workload):
                 entry.due_s = min(entry.due_s, self.local.now())
+
+    def note_round(self, workload: AnchoredWorkload, opened: Open, marks: int) -> None:
+        """Notes a round for missing replicas."""
+        self.begin(workload)
+        if not is_group(workload.envelope) or self._search is None:
+            return
         self._search.decisions += 1
         if not strangers_of(self.local.view, workload.object_id).isdisjoint(map(PeerId, opened.candidates)):
             granted = 0 if self._is_inherited(workload) else MARKS_GRANTED  # or each term would grant them again

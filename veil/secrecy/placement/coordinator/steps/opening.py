@@ -18,7 +18,8 @@ from veil.secrecy.placement.coordinator.steps.unplaced import UnplacedReplicas
 from veil.secrecy.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.ports import EpochParts
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_demand, find_workload
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_demand, find_workload, is_guarded_at_home
+from veil.secrecy.placement.rules.home import stays_at_home
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.turns import Turns
 
@@ -88,7 +89,10 @@ class RoundOpener:
         if parts is None:
             return self._postpone(group, reasons.EPOCH_MISSING, "the cluster has no key epoch that this node can use")
         demand = find_demand(self.local.view, workload.object_id, parts.key_epoch.epoch)
-        if demand is None or demand.resources != workload.envelope.resources:
+        lacks_shares = is_guarded_at_home(self.local.view, workload.envelope) and not stays_at_home(
+            self.local.view, workload.envelope
+        )
+        if demand is None or demand.resources != workload.envelope.resources or lacks_shares:
             return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the current key epoch")
         members = self._rounds.members.in_order(parts, workload.object_id)
         if not self.local.view.reads_policy():

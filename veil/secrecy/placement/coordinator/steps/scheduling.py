@@ -3,11 +3,11 @@
 from veil.base.types import PeerId, namespace_of
 from veil.model.wire.placement.admission import RoundAdmission
 from veil.secrecy.placement.coordinator.backlog import BacklogEntry
+from veil.secrecy.placement.coordinator.steps.home import HomePlacer
 from veil.secrecy.placement.coordinator.steps.open_rounds import OpenRounds
 from veil.secrecy.placement.coordinator.steps.opening import RoundOpener
 from veil.secrecy.placement.coordinator.steps.state import CoordinatorState
 from veil.secrecy.placement.coordinator.steps.under_way import ReplicasUnderWay
-from veil.secrecy.placement.coordinator.takeovers.offers import TakeoverOffers
 from veil.secrecy.placement.coordinator.takeovers.pools import WantedPools
 from veil.secrecy.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.secrecy.placement.effects import Effects
@@ -21,22 +21,23 @@ class RoundScheduler:
         self,
         state: CoordinatorState,
         *,
+        home: HomePlacer,
         opener: RoundOpener,
         rounds: OpenRounds,
         under_way: ReplicasUnderWay,
         queue: CommitteeQueue,
         turns: Turns[bytes],
-        takeovers: TakeoverOffers,
         pools: WantedPools,
     ) -> None:
         self.local = state.local
         self._state = state
+        self._home = home
         self._opener = opener
         self._rounds = rounds
         self._under_way = under_way
         self._queue = queue
         self._turns = turns
-        self._takeovers = takeovers
+        self._takeovers = under_way.takeovers
         self._pools = pools
         self._is_queue_stale = False
         """True if there may be workloads in the queue that are not shown so."""
@@ -51,13 +52,20 @@ class RoundScheduler:
         return self.open_rounds()
 
     def open_rounds(self) -> Effects:
-        """Offers the places that can be taken over, which need no round, and then opens rounds for the rest that is due."""
+        """Makes the takeovers and home offers, which need no round, and then opens rounds for the rest that is due."""
         effects = self._takeovers.tick()
+        self._is_queue_stale |= self._home.note_refusals()
         if self._queue.is_waiting and not self._is_queue_stale:
             return effects + self._queue.report(self._rounds.undecided(), None)
         self._is_queue_stale = False
 
-        due = self._state.backlog.due(self._state.leases.needs_node, self._under_way.all() | self._takeovers.awaiting)
+        due = []
+        for group in self._state.backlog.due(self._state.leases.needs_node, self._under_way.all() | self._takeovers.awaiting):
+            if (offers := self._home.try_to_offer(group)) is None:
+                due.append(group)
+            else:
+                effects += offers
+                self._is_queue_stale = True  # they may be due again at once, which must not wait for the committee
         joining_pools = [group for group in due if self._may_join_pool(group[0])]
         needing_rounds = [group for group in due if not self._may_join_pool(group[0])]
         # A pool comes first, because other workloads of its namespace wait for its places.

@@ -35,6 +35,11 @@ class ReplicasUnderWay:
         envelope = workload.envelope
         if not envelope.apart and not envelope.steering.every_node:
             return {}
+        return self.nodes_of(workload)
+
+    def nodes_of(self, workload: AnchoredWorkload) -> dict[int, PeerId]:
+        """Returns what :meth:`holders` does, for any workload. It reads all leases."""
+        envelope = workload.envelope
         # A replica that has ended frees its node, unless each node is to run one replica: that node has had its own.
         freeing_phases = () if envelope.steering.every_node else ("Succeeded", "Failed")
         waiting = [*self.pending.appends_of(shard_of(workload.object_id)).waiting, *self.pending.signatures.waiting]

@@ -2,6 +2,7 @@
 
 import logging
 
+from veil.base.types import ObjectId
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.attempts import advance_search, condition_after, explain_no_room, try_again
 from veil.secrecy.placement.coordinator.backlog import BacklogEntry
@@ -15,9 +16,13 @@ from veil.secrecy.placement.coordinator.steps.under_way import ReplicasUnderWay
 from veil.secrecy.placement.coordinator.waiting.circumstances import circumstances_of
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.rules.apart import NO_RULES, Tally
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload, is_guarded_at_home
+from veil.secrecy.placement.rules.home import knows_work_at_home, own_nodes
 
 log = logging.getLogger(__name__)
+
+NO_COMMITTEE = (reasons.EPOCH_MISSING, reasons.DEMAND_NOT_IN_EPOCH, reasons.QUORUM_MISSING)
+"""For these reasons no round is opened, whichever nodes it would ask."""
 
 
 class UnplacedReplicas:
@@ -43,6 +48,7 @@ class UnplacedReplicas:
         has_placed_some = len(group) < len(round.keys)
         for entry in group:
             entry.decisions = 0 if has_placed_some else entry.decisions + round.decided
+        self._note_committee(group, round, failure)
         if advance_search(self._backlog, group, self._due_alike(group[0]), round):
             return []
         held_elsewhere = [entry for entry in group if entry.wanted.replica in round.held_elsewhere]
@@ -57,6 +63,27 @@ class UnplacedReplicas:
             # has asked for a follow-up decision. With open marks there is none, so the rest stays due for a new round.
             return []
         return self.postpone(group, *condition_after(failure), round.handout.tally)
+
+    def _note_committee(self, group: list[BacklogEntry], round: Round, failure: RoundFailure) -> None:
+        """Notes whether the committee has decided, whatever reasons its members gave.
+
+        The demand of a workload that stays at home is blank, so a further decision would not find the node that has room.
+        """
+        workload = find_workload(self.local.view, ObjectId(round.open.object_id))
+        if not round.decided or failure.reason == reasons.DECRYPTION_DISPUTED:
+            self._lose_patience(group)
+            return
+        has_refusal = failure.reason == reasons.CAPACITY_SHORT or bool(failure.answers and failure.answers.refused)
+        is_blank = workload is not None and is_guarded_at_home(self.local.view, workload.envelope)
+        for entry in group:
+            entry.in_turn_s = self.local.now() if is_blank and has_refusal else float("inf")
+
+    def _lose_patience(self, group: list[BacklogEntry]) -> None:
+        """Gives the committee one lease from its first failure, before the owner's nodes get offers in turn."""
+        view = self.local.view
+        if knows_work_at_home(view) and own_nodes(view, group[0].wanted.object_id):
+            for entry in group:
+                entry.in_turn_s = min(entry.in_turn_s, self.local.now() + self.local.settings.lease_s)
 
     def _left_by(self, round: Round) -> list[BacklogEntry]:
         """Returns the round's replicas that are still wanted, need a node, and are not on their way to one."""
@@ -100,6 +127,8 @@ class UnplacedReplicas:
         workload = find_workload(self.local.view, key.object_id)
         if workload is not None and self._reaches.try_other_reach(group, workload, RoundFailure(reason, message)):
             return []
+        if reason in NO_COMMITTEE:
+            self._lose_patience(group)
         if first.limit is not None and reason not in SAME_FOR_ALL_NODES:
             reason = first.limit.reason
             message = first.limit.message
@@ -111,6 +140,8 @@ class UnplacedReplicas:
             pause = self._backlog.wait_for_room if waits_for_room else self._backlog.back_off
             pause(group, circumstances_of(self.local, self._sites, key))
             effects = self._conditions.show_all(group, *condition)
+        if self.local.now() < first.in_turn_s < first.due_s:
+            self._backlog.hasten(key.object_id, key.generation, first.in_turn_s)
         self._backlog.hasten(key.object_id, key.generation, self._sites.next_check_s(key.object_id, key.generation))
         return effects
 

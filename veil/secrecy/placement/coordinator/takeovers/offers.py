@@ -1,16 +1,20 @@
 """Offers waiting replicas to the nodes that have places for them, and makes leaves of what they accept.
 
-Whatever goes wrong, the replica is left to an ordinary round.
+Whatever goes wrong, the replica is left to an ordinary round. Home offers travel the same way, and
+:mod:`veil.secrecy.placement.coordinator.steps.home` says to which nodes, and what follows a refusal.
 """
 
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from veil.base.bounded_dict import BoundedDict
 from veil.base.monitoring import metrics
-from veil.base.types import ObjectId, PeerId, ReplicaKey, RoundId
+from veil.base.types import ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.model.wire.nodes import KeyEpoch
+from veil.model.wire.placement.holders import HeldElsewhere
+from veil.model.wire.placement.home import HomeOffer
 from veil.model.wire.placement.rounds import REPLICAS_PER_ROUND_MAX, Accept, Bound, Decline, Leaf, Open
 from veil.model.wire.placement.takeovers import Takeover
 from veil.model.wire.signed import Signed
@@ -24,9 +28,16 @@ from veil.secrecy.placement.coordinator.shards import Shards
 from veil.secrecy.placement.coordinator.takeovers.places import KnownPlaces
 from veil.secrecy.placement.effects import Effects, KeepTakeover, Send
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.log.takeovers import POOL_MAX_S, are_allowed, can_take_over, read_takeover, transcript_of
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, eligible_nodes, find_demand, find_workload
-from veil.secrecy.placement.rules.ranking import shard_of
+from veil.secrecy.placement.log.takeovers import POOL_MAX_S, are_allowed, can_take_over, places_of, read_takeover, transcript_of
+from veil.secrecy.placement.rules.eligibility import (
+    AnchoredWorkload,
+    eligible_nodes,
+    find_demand,
+    find_workload,
+    guarding_homes,
+    is_guarded_at_home,
+)
+from veil.secrecy.placement.rules.home import NO_EPOCH
 from veil.secrecy.placement.settings import ROUNDS_HELD_MAX
 
 log = logging.getLogger(__name__)
@@ -46,11 +57,27 @@ class _OpenTakeover:
     base: int
     """The count of other nodes' appends when it was made."""
     until_s: float
+    has_places: bool
+    held: bool
+    """True if other nodes still run its replicas."""
     again_s: float = 0.0
+    withdrawn: set[int] = field(default_factory=set)
 
     @property
     def node(self) -> PeerId:
         return PeerId(self.open.candidates[0])
+
+    @property
+    def keys(self) -> list[ReplicaKey]:
+        return [self.open.key_of(replica) for replica in self.open.replicas if replica not in self.withdrawn]
+
+
+class HomeRefusal(NamedTuple):
+    """Says which replicas of a home offer its node has not accepted, and why."""
+
+    node: PeerId
+    keys: list[ReplicaKey]
+    reason: str
 
 
 class TakeoverOffers:
@@ -69,13 +96,35 @@ class TakeoverOffers:
         self._conditions = conditions
         self._waiting = waiting
         self._open: dict[RoundId, _OpenTakeover] = {}
+        self._refusals: list[HomeRefusal] = []
         self._outgrown = BoundedDict[ObjectId, int](ROUNDS_HELD_MAX)
         """The template of each workload that is larger than its predecessor. No further node needs to see its figures."""
 
     @property
     def keys(self) -> set[ReplicaKey]:
         """Returns the replicas that are offered."""
-        return {offer.open.key_of(replica) for offer in self._open.values() for replica in offer.open.replicas}
+        return {key for offer in self._open.values() for key in offer.keys}
+
+    def offered_at_home(self) -> set[bytes]:
+        """Returns the workloads that have an open home offer."""
+        return {offer.open.object_id for offer in self._open.values() if not offer.has_places}
+
+    def opening_of(self, signer: PeerId, round: bytes) -> Open | None:
+        """Returns the open takeover that ``signer`` answers, as an opening."""
+        offer = self._open.get(RoundId(round))
+        return offer.open if offer is not None and offer.node == signer else None
+
+    def take_refusals(self) -> list[HomeRefusal]:
+        """Returns the home offers that have left replicas since the last call."""
+        refusals = self._refusals
+        self._refusals = []
+        return refusals
+
+    def withdraw(self, key: ReplicaKey) -> None:
+        """Takes a replica out of its offers; an acceptance of it that still comes is not used."""
+        for offer in self._open.values():
+            if key in offer.keys:
+                offer.withdrawn.add(key.replica)
 
     def tick(self) -> Effects:
         """Ends the takeovers that got no answer, makes new ones, and sends those that are due."""
@@ -83,15 +132,21 @@ class TakeoverOffers:
         parts = self.local.epoch
         self.awaiting = set()
         self.pooling = set()
-        self._open = {round: offer for round, offer in self._open.items() if now < offer.until_s}
+        for round in [round for round, offer in self._open.items() if now >= offer.until_s]:
+            self._note_refusal(self._open.pop(round), reasons.KEY_UNAVAILABLE)
         for heir in self.places.heirs():
             workload = find_workload(self.local.view, heir)
             if workload is not None and parts is not None and self._may_take_over(workload, parts.key_epoch):
                 self._offer(workload, parts.key_epoch)
+        return [*self.places.prompt_holders(), *self.send_due()]
+
+    def send_due(self) -> Effects:
+        """Sends the offers that are new, or have had no answer for a while."""
+        now = self.local.now()
         due = [offer for offer in self._open.values() if now >= offer.again_s]
         for offer in due:
             offer.again_s = now + self.local.settings.offer_s / SENT_MAX
-        return [*self.places.prompt_holders(), *(Send(offer.node, offer.signed) for offer in due)]
+        return [Send(offer.node, offer.signed) for offer in due]
 
     def _may_take_over(self, workload: AnchoredWorkload, epoch: KeyEpoch) -> bool:
         """True if the workload may take over places now. It needs its demand in this epoch, which brings its key shares."""
@@ -132,35 +187,88 @@ class TakeoverOffers:
             places=tuple(places.values()),
             expires_s=self.local.wall_s() + int(settings.round_s),
         )
+        self._add(takeover, members=len(epoch.committee))
+
+    def offer_at_home(self, workload: AnchoredWorkload, node: PeerId, replicas: tuple[int, ...], *, held: bool) -> None:
+        """Makes a home offer, for :meth:`send_due`. The workload's guards must be known: its home nodes, or a committee."""
+        parts = None if is_guarded_at_home(self.local.view, workload.envelope) else self.local.epoch
+        offer = HomeOffer(
+            term=self.local.ranking.term(),
+            object_id=workload.object_id,
+            generation=workload.generation,
+            replicas=replicas,
+            epoch=parts.key_epoch.epoch if parts else NO_EPOCH,
+            node=node,
+            held=held,
+            expires_s=self.local.wall_s() + int(self.local.settings.round_s),
+            nonce=self.local.random.bytes(16),
+        )
+        self._add(offer, members=len(parts.key_epoch.committee) if parts else 0)
+
+    def _add(self, takeover: Takeover | HomeOffer, *, members: int) -> None:
         signed = self.local.sign(takeover)
-        members = tuple(range(1, len(epoch.committee) + 1))
         opened = read_takeover(signed, self.local.cluster)[1]
-        checked = all(place.leaf.checked for place in places.values())
-        base = self._shards.foreign_appends(shard_of(workload.object_id))
-        until_s = self.local.now() + settings.offer_s
-        self._open[RoundId(opened.round)] = _OpenTakeover(signed, opened, checked, members, base, until_s)
-        log.info("takeover %s of %d places", opened.round.hex()[:8], len(places))
+        places = places_of(takeover).values()
+        self._open[RoundId(opened.round)] = _OpenTakeover(
+            signed=signed,
+            open=opened,
+            checked=all(place.leaf.checked for place in places),
+            members=tuple(range(1, members + 1)),
+            base=self._shards.foreign_appends(Shard(opened.shard)),
+            until_s=self.local.now() + self.local.settings.offer_s,
+            has_places=bool(places),
+            held=isinstance(takeover, HomeOffer) and takeover.held,
+        )
+        log.info("%s %s of %d replicas", "takeover" if places else "home offer", opened.round.hex()[:8], len(opened.replicas))
 
     def on_accept(self, signer: PeerId, accept: Accept) -> tuple[list[WaitingLeaf], Effects]:
         """Returns the leaves of what a node has accepted."""
         offer = self._take_answered(signer, accept.round, "Placed")
-        if offer is None or not set(accept.replicas) <= set(offer.open.replicas) or len(accept.salts) != len(accept.replicas):
+        if offer is None:
             return [], []
-        proof = TakeoverProof(offer.signed, offer.members)
-        leaves = [_make_leaf(offer, replica, salt) for replica, salt in zip(accept.replicas, accept.salts, strict=True)]
-        waiting = [WaitingLeaf(Accepted(leaf, accept.expires_s, proof), offer.base, False) for leaf in leaves]
+        if not set(accept.replicas) <= set(offer.open.replicas) or len(accept.salts) != len(accept.replicas):
+            self._note_refusal(offer, reasons.CAPACITY_SHORT)
+            return [], []
+        proof = TakeoverProof(offer.signed, offer.members, offer.has_places)
+        accepted = zip(accept.replicas, accept.salts, strict=True)
+        leaves = [_make_leaf(offer, replica, salt) for replica, salt in accepted if replica not in offer.withdrawn]
+        offer.withdrawn.update(accept.replicas)
+        self._note_refusal(offer, reasons.CAPACITY_SHORT)
+        waiting = [WaitingLeaf(Accepted(leaf, accept.expires_s, proof), offer.base, offer.held) for leaf in leaves]
         return waiting, [KeepTakeover(RoundId(accept.round), offer.signed)]
 
     def on_decline(self, signer: PeerId, decline: Decline) -> None:
         offer = self._take_answered(signer, decline.round, "Declined")
-        if offer is not None and decline.reason == reasons.OUTGROWN:
+        if offer is None:
+            return
+        self._note_refusal(offer, decline.reason)
+        if decline.reason == reasons.OUTGROWN:
             self._outgrown[ObjectId(offer.open.object_id)] = offer.open.generation
+
+    def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> Effects:
+        """Ends an offer for which a guarding home node gives no key, and shows the ends of replicas that run at most once."""
+        offer = self._open.get(RoundId(held.round))
+        if offer is None or signer not in guarding_homes(self.local.view, offer.open.object_id):
+            return []
+        del self._open[RoundId(held.round)]
+        offer.withdrawn.update(set(offer.open.replicas) - set(held.replicas))
+        self._note_refusal(offer, reasons.HELD_ELSEWHERE)
+        ends = dict(held.ended)
+        effects: Effects = []
+        for key in offer.keys:
+            if key.replica in ends:
+                effects += self._conditions.show_end(key, has_succeeded=ends[key.replica])
+        return effects
+
+    def _note_refusal(self, offer: _OpenTakeover, reason: str) -> None:
+        if not offer.has_places and offer.keys:
+            self._refusals.append(HomeRefusal(offer.node, offer.keys, reason))
 
     def _take_answered(self, signer: PeerId, round: bytes, outcome: str) -> _OpenTakeover | None:
         offer = self._open.get(RoundId(round))
         if offer is None or offer.node != signer:
             return None
-        metrics.ROUNDS.labels("takeover", outcome).inc()
+        metrics.ROUNDS.labels("takeover" if offer.has_places else "home", outcome).inc()
         return self._open.pop(RoundId(round))
 
 
