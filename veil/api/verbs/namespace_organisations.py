@@ -2,7 +2,7 @@
 
 The chain has only accounts, so that a later change of a name gives no organisation a place on the list. An organisation's answer
 to `veil found` or `veil join` is the list of its first Namespace: all its machines read that from the chain, also after a
-restore.
+lost disk.
 """
 
 from veil.api.ports import KnownOrganisations

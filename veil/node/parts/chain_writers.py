@@ -193,6 +193,7 @@ def _writer(
             name_keys=state.name_keys,
             keys=lambda: sealing_keys(keys.epochs.parts),
             concerned=replicas.placement.coordinators_of,
+            has_run=replicas.placement.has_run,
             builds=builds_of,
             next_generation=channel.next_generation,
         ),

@@ -1,7 +1,7 @@
 """A home node gives a holder the keys to the ConfigMaps and Secrets that its template names.
 
 For the time when it is off, it leaves a *deposit* with each committee member: these keys encrypted, and one share of the key that
-opens them. It leaves none for a workload that home nodes guard: enough members together could open it.
+opens them. It leaves none for a workload that is kept at home: enough members together could open it.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ from veil.model.manifest.references import Objects, changeable_references, seale
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.names import find_stored
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.objects import KINDS
+from veil.model.wire.objects import KINDS, Envelope
 from veil.model.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
@@ -115,7 +115,7 @@ class KeyGiver:
         await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
 
     def _workloads(self) -> list[AnchoredWorkload]:
-        """Returns the unfinished workloads that the committee guards, where a namespace has such objects and this node acts."""
+        """Returns the unfinished workloads that may leave home, where a namespace has such objects and this node acts."""
         state = self._state
         namespaces = {
             namespace_of(row.object_id) for kind in ("ConfigMap", "Secret") for row in state.projection.objects(KINDS[kind])
@@ -123,9 +123,13 @@ class KeyGiver:
         ours = {namespace for namespace in namespaces if state.acting.of(namespace) == self._peer}
         rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
         workloads = filter(None, (find_workload(state.view, row.object_id) for row in rows))
-        return [
-            workload for workload in workloads if not (workload.has_ended or is_guarded_at_home(state.view, workload.envelope))
-        ]
+        return [workload for workload in workloads if not (workload.has_ended or self._is_kept_at_home(workload.envelope))]
+
+    def _is_kept_at_home(self, workload: Envelope) -> bool:
+        """True if home nodes guard it, or it lists only its owner: a committee that has its old values gets no new ones."""
+        view = self._state.view
+        is_private = view.access.keeps_at_home(namespace_of(workload.object_id), workload.listed_organisations)
+        return is_private or is_guarded_at_home(view, workload)
 
     async def _deliver(self, member: PeerId, incarnation: int) -> None:
         for deposited in self._deposited.values():

@@ -7,7 +7,9 @@ from veil.cluster.chain.records import Right
 from veil.errors import Forbidden
 from veil.model.store.organisations import names_only, organisations_of_namespace
 from veil.model.store.projection import Projection
+from veil.model.wire.compatibility import WORK_AT_HOME
 from veil.model.wire.objects import KINDS, Envelope, namespace_id
+from veil.model.wire.policy import least_version_in
 from veil.secrecy.access.table import READERS, REQUESTS, Content, Extent, Party, content_of, reads
 
 _ASK_A_HOME = "ask one of the namespace's home nodes (homePeers)"
@@ -164,11 +166,14 @@ class Access:
         """True if only the owner's nodes may run a workload that names ``listed``. Without any, the namespace's list counts."""
         return names_only(listed or organisations_of_namespace(self._projection, namespace), self.owner_in_lists(namespace))
 
-    def withholds_shares(self, workload: Envelope) -> bool:
-        """True if no committee may get shares of the workload's keys.
+    def keeps_at_home(self, namespace: NamespaceId, listed: Collection[bytes]) -> bool:
+        """True if a committee is to get nothing of a workload that names ``listed``.
 
-        That also holds while a new owner has not accepted the namespace: nobody has chosen then to let the workload leave.
+        That also holds while a new owner has not accepted the namespace: no owner has chosen then to let the workload leave.
         """
-        namespace = namespace_of(workload.object_id)
-        is_owned = bool(self.confirmed_owners(namespace))
-        return workload.unshared and (not is_owned or self.lists_only_owner(namespace, workload.listed_organisations))
+        is_known = WORK_AT_HOME.is_in(least_version_in(self._projection.policy()))
+        return is_known and (self._projection.namespace(namespace).awaits_owner or self.lists_only_owner(namespace, listed))
+
+    def withholds_shares(self, workload: Envelope) -> bool:
+        """True if the workload was sealed without shares, and is to get none."""
+        return workload.unshared and self.keeps_at_home(namespace_of(workload.object_id), workload.listed_organisations)

@@ -66,6 +66,11 @@ PUBLIC_FIELDS = (
         ("replicas", "every_node", "trial", "pool"),
     ),
     PublicField(
+        "whether a workload is sealed to its home nodes alone",
+        "Every node has to know who gives its keys.",
+        ("unshared",),
+    ),
+    PublicField(
         "which nodes may run a workload",
         "The committee checks each round's candidates from the chain alone.",
         ("node_selector", "node_affinity", "tolerations", "runtime_class", "organisations", "vouched_labels"),

@@ -5,13 +5,14 @@ figures, then makes it (:meth:`Demands.complete`, level-triggered). For a later 
 parts, shared again to that epoch's committee, so the workload's own generation stays as it is.
 
 An unshared workload gets its first shares in the same way, once another organisation may run it. Until then its demand is blank,
-and is needed only where its owner has several nodes to choose among.
+and is needed only where its owner has several nodes to choose among. One whose replicas run at most once gets no shares
+after one of them has had a node: the committee may never have heard of that run.
 """
 
 import asyncio
 import contextlib
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
@@ -48,6 +49,9 @@ BATCH_WAIT_S = 1.0
 DEMAND = KINDS["Demand"]
 WORKLOAD = KINDS["Workload"]
 
+HasRun = Callable[[ObjectId, int], bool]
+"""True if this node has recorded a holder of a workload's template, whose replicas run at most once."""
+
 
 class Demands:
     """Writes, completes and removes Demand objects."""
@@ -61,6 +65,7 @@ class Demands:
         projection: Projection,
         copies: Copies,
         acting: ActingHome,
+        has_run: HasRun = lambda *template: False,
     ) -> None:
         self._identity = identity
         self._objects = objects
@@ -69,6 +74,7 @@ class Demands:
         self._copies = copies
         self._acting = acting
         self._access = Access(projection)
+        self._has_run = has_run
         self._orphans: set[tuple[ObjectId, Generation]] = set()
         """The demands that had no workload at the last sweep."""
 
@@ -192,9 +198,18 @@ class Demands:
             return False
         existing = self.find(row.object_id, keys.epoch)
         is_current = existing is not None and existing.resources == envelope.resources
-        if self._access.withholds_shares(envelope):
+        if self._withholds_shares(row, envelope):
             return not is_current and len(self._access.own_nodes(namespace_of(row.object_id))) > 1
         return existing is None or not is_current or (envelope.unshared and not existing.shared_resources)
+
+    def _withholds_shares(self, row: ObjectRow, envelope: Envelope) -> bool:
+        has_run = envelope.steering.once and self._has_run(row.object_id, row.template_generation)
+        return self._access.withholds_shares(envelope) or (has_run and self._has_no_shares(envelope))
+
+    def _has_no_shares(self, envelope: Envelope) -> bool:
+        """True if no committee of any epoch has got shares of the workload's present parts."""
+        demands = filter(None, (self.find(envelope.object_id, row.epoch) for row in self._projection.epochs()))
+        return envelope.unshared and not any(one.resources == envelope.resources and one.shared_resources for one in demands)
 
     async def _anchor_together(
         self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup
@@ -230,7 +245,7 @@ class Demands:
         envelope = decode(row.envelope, Envelope)
         if not self._lacks_demand(row, keys):
             return None
-        if self._access.withholds_shares(envelope):
+        if self._withholds_shares(row, envelope):
             return await self._make_blank(envelope, keys)
         parts = SealedParts(
             object_id=row.object_id,
@@ -240,14 +255,17 @@ class Demands:
             life=self._projection.life(row.object_id).name,
         )
         acting_home = self._acting.among(parts.homes)
+        if envelope.steering.once and self._has_no_shares(envelope):  # only the first knows whether a replica has had a node
+            acting_home = parts.homes[0]
         if acting_home == self._identity.peer_id:
             reshared = await reshare_as_home(parts, keys, self._identity)
         elif acting_home is None and binding is not None:
             reshared = await reseal_as_winner(parts, keys, binding)
         else:
             return None
-        if self._access.withholds_shares(envelope):  # its list was narrowed meanwhile
-            return None
+        may_write = self._access.writes(self._identity.peer_id, namespace_of(row.object_id))
+        if envelope.unshared and (not may_write or self._withholds_shares(row, envelope)):
+            return None  # the shares would leave this node before the registry refuses them
         await self._copies.keep(reshared.contents, parts.homes)
         demand = DemandEnvelope(
             object_id=row.object_id,

@@ -36,7 +36,7 @@ from veil.secrecy.objects.announcing import Announcing
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.contents import Contents as SealedParts
 from veil.secrecy.objects.copies import Copies
-from veil.secrecy.objects.demands import Demands
+from veil.secrecy.objects.demands import Demands, HasRun
 from veil.secrecy.objects.enveloping import Enveloping
 from veil.secrecy.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.secrecy.objects.metadata.sharing import Sharing
@@ -78,6 +78,7 @@ class WriterLookups:
     """Returns the active epoch's keys; None while there are none."""
     concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda row_id: ()
     """Returns the nodes that hear of a write ahead of its block (:mod:`veil.secrecy.objects.announcing`)."""
+    has_run: HasRun = lambda *template: False
     builds: BuildsOf = _no_builds
     """Returns what a template's tags stand for (:mod:`veil.host.agent.plan.builds`)."""
     next_generation: Callable[[ObjectRow], int] = lambda row: row.generation + 1
@@ -136,6 +137,7 @@ class ChainWriter:
             projection=projection,
             copies=self.copies,
             acting=lookups.acting,
+            has_run=lookups.has_run,
         )
         """The Demand objects, for the node's loop that completes missing ones."""
         self._sealer = WorkloadSealer(
@@ -145,6 +147,7 @@ class ChainWriter:
             store=store,
             enveloping=self._enveloping,
             access=Access(projection),
+            acting=lookups.acting,
         )
         self._encoder = ObjectEncoder(
             chain=chain,

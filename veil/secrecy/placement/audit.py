@@ -284,8 +284,8 @@ def _check_takeover(case: _Case) -> Result | None:
 def _check_own_node(case: _Case, leaf: Leaf, coordinator: PeerId) -> Result:
     """Checks that the node was the owner's.
 
-    The view shows only the present. So another organisation's node proves a lie only if it has had its operator since the append,
-    and the namespace's present owner wrote the workload before that.
+    The view shows only the present. So it calls another organisation's node a lie only if that has never changed hands, and the
+    namespace's present owner had created the workload before the append.
     """
     view = case.local.view
     object_id = ObjectId(leaf.object_id)
@@ -296,9 +296,9 @@ def _check_own_node(case: _Case, leaf: Leaf, coordinator: PeerId) -> Result:
     node = view.nodes().members.get(PeerId(leaf.peer))
     block = case.evidence.row.block
     has_same_owner = workload is not None and workload.owner in asker.accounts and workload.block <= block
-    if has_same_owner and node is not None and node.is_of(node.operator, block) and node.organisation not in asker.organisations:
+    if has_same_owner and node is not None and not node.former and node.organisation not in asker.organisations:
         return Result(
-            "home", CheckState.LIE, "it was offered without a decision to a node that is not its owner's", (coordinator,)
+            "home", CheckState.LIE, "it was offered without a decision to a node that is not its present owner's", (coordinator,)
         )
     return Result("home", CheckState.MISSING, "the node is not the owner's now, and the chain does not show whether it was then")
 

@@ -132,8 +132,12 @@ class Local:
         return peer in ranks and all(map(self.is_gone, ranks[: ranks.index(peer)]))
 
     def acts_among(self, peers: Sequence[PeerId]) -> bool:
-        """True if this node is the first of ``peers`` that is not gone."""
-        return self.peer in peers and (self.is_left_alone() or all(map(self.is_gone, peers[: peers.index(self.peer)])))
+        """True if this node is the first of ``peers`` that is not gone. Those that stand aside come last."""
+        if self.peer not in peers:
+            return False
+        order = sorted(peers, key=self.liveness.stands_aside)
+        earlier = order[: order.index(self.peer)]
+        return self.is_left_alone() or all(self.liveness.is_gone(peer) and self.probes_confirm(peer) for peer in earlier)
 
     def serves_term(self, term: Term) -> bool:
         """True if ``term`` is the present one, or has ended while a round could be open."""

@@ -301,6 +301,10 @@ class PlacementService:
         """True if this node knows as a committee member that no other node holds the leaf's replica."""
         return not self._core.holders.is_listening and not self._core.holders.is_held_by_another(leaf)
 
+    def has_run(self, object_id: ObjectId, generation: int) -> bool:
+        """True if this node has recorded a holder of that template, whose replicas run at most once."""
+        return self._core.holders.has_run(object_id, generation)
+
     def is_leaving(self, key: ReplicaKey) -> bool:
         """True if the replica's holder has told this node that it wants to be replaced."""
         return self._core.statuses.gate.is_leaving(key)

@@ -219,6 +219,7 @@ CHANGES: dict[str, Any] = {
     "together": True,
     "trial": True,
     "pool": True,
+    "unshared": True,
     "apart": (Apart(by="Region"),),
     "node_affinity": ((LabelTest(key="disk", operator="Exists"),),),
     "datasets": (bytes(8),),

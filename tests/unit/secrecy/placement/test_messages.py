@@ -11,7 +11,7 @@ from veil.secrecy.placement.messages import ROUND_MESSAGES, open_any
 
 
 def test_every_round_message_has_its_own_tag():
-    assert len(ROUND_MESSAGES) == 46
+    assert len(ROUND_MESSAGES) == 49
 
 
 def test_a_message_by_another_than_its_sender_is_refused(table):

@@ -43,7 +43,7 @@ class HomeKeyRequest(Message, frozen=True, tag="veil/home-key-request.1"):
     generation: UInt
     replicas: Replicas
     coordinator: Bytes32
-    """The node that made the offer, which is told if the replicas have a holder; zeros with ``bound``."""
+    """The node that is told if the replicas have another holder: the one that made the offer, while that is open."""
     bound: AnyBound | None = None
     """The sender's leaf, which asks for the template's key. Without it the request is for the key of the resources."""
 

@@ -23,6 +23,7 @@ from veil.model.wire import compatibility
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import BODY_MAX_BYTES, Body, Envelope
 from veil.secrecy.access.access import Access
+from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.claims.views import room_bytes
 from veil.secrecy.objects.enveloping import Enveloping
@@ -46,9 +47,11 @@ class WorkloadSealer:
         store: ObjectStore,
         enveloping: Enveloping,
         access: Access,
+        acting: ActingHome,
     ) -> None:
         self._keys = keys
         self._access = access
+        self._acting = acting
         self._builds = builds
         self._mesh = mesh
         self._store = store
@@ -110,6 +113,9 @@ class WorkloadSealer:
                 hint="a node needs a moment to accept new keys; `veil doctor` says what it waits for, or who has to make them",
             )
         unshared = self._stays_at_home(parts, listed)
+        if unshared or keys is None:  # the first alone gives the keys of replicas that run at most once
+            acting = self._acting.among(homes.peers)
+            homes = Homes(sorted(homes.peers, key=lambda home: home != acting), homes.life)
         has_choice = not unshared or len(self._access.own_nodes(namespace_of(parts.object_id))) > 1
         extensible = self._enveloping.extensible
         return await seal_parts(
@@ -117,8 +123,7 @@ class WorkloadSealer:
         )
 
     def _stays_at_home(self, parts: ObjectParts, listed: Collection[bytes]) -> bool:
-        is_known = self._enveloping.has(compatibility.WORK_AT_HOME)
-        return is_known and self._access.lists_only_owner(namespace_of(parts.object_id), listed)
+        return self._access.keeps_at_home(namespace_of(parts.object_id), listed)
 
     def _keeps_sealed_parts(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
         """True if the template is the same, unless the workload's own list is narrowed to its owner: that restarts it anyway."""

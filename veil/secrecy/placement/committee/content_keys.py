@@ -8,7 +8,8 @@ sees only the parts of the winner's mark. Any number of nodes may be marked, so 
 A takeover needs no decision (:mod:`veil.secrecy.placement.log.takeovers`). A member lets each place serve one replica.
 
 Where home nodes guard a workload (:mod:`veil.secrecy.placement.rules.home`), the committee gives nothing. The first home node
-that is not gone gives the whole key, to an eligible node of the owner, however that was chosen.
+that is not gone gives the whole key, to an eligible node of the owner, however that was chosen. Home nodes share no journal. So
+for replicas that run at most once, only the first of those to which the part was sealed gives it.
 
 In all cases the replica must have no other holder (:mod:`veil.secrecy.placement.committee.holders`).
 """
@@ -39,7 +40,7 @@ from veil.secrecy.placement.log.leaves import hash_of
 from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.ports import EpochParts
 from veil.secrecy.placement.rules.decision import shown_max
-from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, guarding_homes
+from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, guarding_homes, runs_once
 from veil.secrecy.placement.rules.groups import is_trial
 from veil.secrecy.placement.rules.home import NO_EPOCH, own_nodes
 from veil.secrecy.placement.rules.marks import check_claim, transcript_of
@@ -111,11 +112,15 @@ class KeyKeeper:
             return []
         if isinstance(request, HomeKeyRequest) and (report := self._report_holders(request, opened)):
             return report
-        if not is_trial(self.local.view, ObjectId(opened.object_id)):
-            self._holders.endorser.grant(opened, winner)
+        if not (isinstance(request, HomeKeyRequest) and runs_once(self.local.view, ObjectId(opened.object_id))):
+            self._grant(opened, winner)  # otherwise the part has to say first that it is this node's task
         leaf = request.bound.leaf if request.bound is not None and request.piece == "template" else None
         self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s)
         return self._serve(digest, opened)
+
+    def _grant(self, opened: Open, winner: PeerId) -> None:
+        if not is_trial(self.local.view, ObjectId(opened.object_id)):
+            self._holders.endorser.grant(opened, winner)
 
     def _read(self, sender: PeerId, request: AnyKeyRequest) -> Open:
         """Returns what a request is about, as an opening. That of a round is checked too, because that needs no newer view."""
@@ -155,7 +160,10 @@ class KeyKeeper:
     def _is_guard_for(self, request: AnyKeyRequest, opened: Open) -> bool:
         """True if the request is for those that guard the workload, and among home nodes for this one."""
         homes = guarding_homes(self.local.view, opened.object_id)
-        return self.local.acts_among(homes) if isinstance(request, HomeKeyRequest) else not homes
+        if not isinstance(request, HomeKeyRequest):
+            return not homes
+        is_single = runs_once(self.local.view, ObjectId(opened.object_id))
+        return self.local.peer in homes if is_single else self.local.acts_among(homes)
 
     def _report_holders(self, request: HomeKeyRequest, opened: Open) -> Effects:
         """Tells the coordinator which of the offered replicas need no node, as a member does in a round."""
@@ -219,6 +227,10 @@ class KeyKeeper:
             part = decode(content, SealedPart)
             if (part.object_id, part.epoch, part.piece) != (grant.opened.object_id, grant.opened.epoch, grant.piece):
                 raise Untrusted("the sealed part belongs to another object, epoch or piece")
+            if part.epoch == NO_EPOCH and runs_once(self.local.view, ObjectId(part.object_id)):
+                if part.homes[0][0] != self.local.peer:
+                    return []
+                self._grant(grant.opened, grant.winner)
             member, share = self._whole_key(digest, part, grant) if part.epoch == NO_EPOCH else self._own_share(part)
         except (Forbidden, Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", digest.hex()[:8], error)
@@ -286,7 +298,7 @@ class KeyKeeper:
                 raise Untrusted("it is of another term, or a coordinator of a higher rank answers")
             takeovers.check_ground(self.local, takeover, workload)
         elif isinstance(takeover, HomeOffer) and takeover.node not in own_nodes(self.local.view, workload.object_id):
-            raise Untrusted("the node is not the owner's any more")
+            raise Untrusted("the node has changed hands")
         self._successors.update(successors)
         self._verified[decision] = None
 
@@ -315,7 +327,8 @@ class KeyKeeper:
         row = self.local.view.nodes().by_peer.get(winner)
         if not is_among(row, organisations_for(self.local.view, workload.envelope)):
             raise Untrusted("the winner belongs to none of the organisations that may run the workload")
-        if isinstance(request, HomeKeyRequest) and request.bound is None:
+        was_checked = request.bound is not None and self._holders.endorser.has_granted(request.bound.leaf)
+        if isinstance(request, HomeKeyRequest) and not was_checked:
             takeovers.check_own_node(self.local.view, winner, workload, opened.replicas)
         if request.piece == "resources":
             digest = workload.envelope.resources

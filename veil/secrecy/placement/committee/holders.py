@@ -231,6 +231,10 @@ class KnownHolders:
 
     # who holds what
 
+    def has_run(self, object_id: bytes, generation: int) -> bool:
+        """True if this node has recorded a holder of that template, whose replicas run at most once."""
+        return any(bound.leaf.generation == generation for bound in self._single_runs.proofs_of(object_id))
+
     def would_forget(self, winning_leaf: Leaf) -> bool:
         """True if the replica runs at most once, and this member's journal does not name its winner yet."""
         if (holder := self._holders.get(PeerId(winning_leaf.peer))) is not None:

@@ -90,6 +90,9 @@ class Announcements:
         self._homes = {}
         self._told_homes.intersection_update(self.local.view.nodes().members)
 
+    def is_guarded_at_home(self, key: ReplicaKey) -> bool:
+        return self._homes_of(key.object_id).are_guards
+
     def _note_kept(self, kept: list[Binding], now: float) -> None:
         before = self._since_s
         self._since_s = {}
@@ -198,7 +201,7 @@ class Announcements:
 
     def guarded_until_s(self, key: ReplicaKey) -> float:
         """Returns until when so many of its guards count this node as a holder that the others cannot give a key away."""
-        if not self._homes_of(key.object_id).are_guards:
+        if not self.is_guarded_at_home(key):
             return self._committee_guards_until_s()
         return min((home.agreed_s for home in self._home_guards(key)), default=NEVER_S) + self.local.settings.holder_silent_s
 

@@ -142,7 +142,7 @@ class Candidate:
         self._deferred_openings = BoundedDict[RoundId, tuple[PeerId, Open, Signed]](ROUNDS_HELD_MAX)
         """Openings of workloads that are not in this view yet, or that came before this node's first pads."""
         self._deferred_takeovers = BoundedDict[RoundId, tuple[PeerId, Signed]](ROUNDS_HELD_MAX)
-        """Takeovers and home offers whose template is not in this view yet."""
+        """Takeovers and home offers that are ahead of what this node has seen."""
         self._marks = OwnMarks(local)
         self._cover_s = 0.0
 
@@ -371,6 +371,10 @@ class Candidate:
             self._deferred_takeovers[round] = sender, signed
             return []
         places = places_of(takeover)
+        term = Term(opened.term)
+        if not places and not (self.local.serves_term(term) and self.local.may_act(sender, Shard(opened.shard), term)):
+            self._deferred_takeovers[round] = sender, signed  # this node may not have noticed yet that a higher rank is gone
+            return []
         offer = Offer(
             open=signed,
             transcript=transcript_of(signed),

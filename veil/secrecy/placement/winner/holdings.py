@@ -118,6 +118,7 @@ class Holdings:
         settings = local.settings
         self._freshness = ChainFreshness(local.now(), gap_s=settings.lease_s, settle_s=2 * settings.renew_s)
         self._fence_due_s = 0.0
+        self._ask_homes_s = 0.0
         self.at_once: frozenset[ReplicaKey] = frozenset()
         """The replicas that are to end without a grace period."""
         self._held = {binding.key: binding for binding in table.all()}
@@ -419,10 +420,20 @@ class Holdings:
         self._fence(view_changed=view_changed)
         if view_changed:
             self._dismissals.follow(set(self._held))
-        effects += self._end_single_runs()
+        effects += self._end_single_runs() + self._ask_new_homes()
         moving = [binding for key in sorted(self._renewals.moving) if (binding := self.get(key)) and binding.state == "bound"]
         effects += self.announcements.due(filter(self._is_kept, self._held.values()), moving)
         return effects + self._renewals.due(self._held.values())
+
+    def _ask_new_homes(self) -> Effects:
+        """Asks for the endorsement of running replicas whose signers are no home nodes now. A request for a key earns one."""
+        now = self.local.now()
+        if now < self._ask_homes_s:
+            return []
+        self._ask_homes_s = now + self.local.settings.renew_s
+        running = (binding for binding in self._held.values() if binding.state == "bound")
+        at_home = (binding for binding in running if self.announcements.is_guarded_at_home(binding.key))
+        return [effect for binding in at_home if not self._is_proven(binding) for effect in self._request_key(binding, None)]
 
     def _end_single_runs(self) -> Effects:
         """Ends the moving replicas that run at most once and are waiting.
@@ -596,16 +607,18 @@ class Holdings:
         if binding.template or progress.sealed is None or self.local.now() < progress.ask_home_s:
             return []
         progress.ask_home_s = self.local.now() + self.local.settings.bound_retry_s
-        bound = bound_of(binding.bound)
+        return self._request_key(binding, bound_of(binding.bound))
+
+    def _request_key(self, binding: Binding, bound: AnyBound | None) -> Effects:
         request = HomeKeyRequest(
-            round=bound.leaf.round,
-            object_id=key.object_id,
-            generation=key.generation,
-            replicas=(key.replica,),
-            coordinator=bytes(32),
+            round=leaf_of(binding.leaf).round,
+            object_id=binding.object_id,
+            generation=binding.generation,
+            replicas=(binding.replica,),
+            coordinator=self.local.peer,
             bound=bound,
         )
-        return [self.local.send(home, request) for home in guarding_homes(self.local.view, key.object_id)]
+        return [self.local.send(home, request) for home in guarding_homes(self.local.view, binding.object_id)]
 
     def _end(self, key: ReplicaKey, reason: str) -> Effects:
         binding = self._held[key]

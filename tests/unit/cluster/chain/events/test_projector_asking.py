@@ -14,16 +14,17 @@ from veil.secrecy.placement.ports import Asker
 async def test_the_registry_says_who_asks_and_who_may_ask_freely(chains: list[FakeChain]) -> None:
     admin, owner, other = chains
     half, workload = object_id("team", "")[:16], object_id("team", "web")
+    owners = frozenset({owner.operator})
     projection = Projection(None, admin.cluster)
     view = NodeView(projection, lambda: None)
     async with following(admin, projection):
         assert view.asker(workload) == Asker()
         await owner.apply_object(NAMESPACE, object_id("team", ""), Generation(0), b"space")
         await caught_up(admin, projection)
-        assert view.asker(workload) == Asker(frozenset({owner.operator}))
+        assert view.asker(workload) == Asker(owners, in_lists=owners)
         await admin.grant_role(ASK_FREELY, owner.operator)
         await caught_up(admin, projection)
-        assert view.asker(workload) == Asker(frozenset({owner.operator}), free=True)
+        assert view.asker(workload) == Asker(owners, free=True, in_lists=owners)
         await admin.revoke_role(ASK_FREELY, owner.operator)
         await admin.grant_role("TEAM", other.operator)
         await owner.set_namespace_owner_role(half, role_id("TEAM"))

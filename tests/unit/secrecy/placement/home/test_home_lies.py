@@ -242,3 +242,35 @@ def test_an_audit_checks_whose_the_node_is(node, sold, state):
     report = audit.audit(local, audit.Evidence(row=row, index=0, batch=batch, bound=bound, takeover=signed))
     assert (report.results[-1].check, report.results[-1].state) == ("home", state)
     assert list(report.liars) == [world.peers[1]] * (state is audit.CheckState.LIE)
+
+
+def test_a_node_of_the_owner_that_is_not_eligible_gets_no_key():
+    world, workload = waiting(machines=2)
+    for node in world.nodes:
+        node.view.node_rows[3] = replace(node.view.node_rows[3], status="Cordoned")
+    asks_everybody(world, workload, 3)
+    assert world.got_keys() == set()
+
+
+def test_a_deputy_s_offer_gets_no_answer_while_the_coordinator_is_there():
+    world, workload = waiting(machines=2)
+    local = world.nodes[0].core.local
+    deputy = world.by_peer[local.ranking.coordinators(shard_of(workload.id), local.ranking.term())[1]]
+    world.perform(deputy, [Send(world.peers[3], home_offer(world, workload, 3, by=deputy.number))])
+    world.pass_s(5)
+    assert (world.heard(Accept | Decline), world.got_keys()) == ([], set())
+
+
+def test_a_second_home_node_that_was_off_does_not_run_a_replica_again():
+    world = HomeWorld(machines=3, homes=(3, 4), has_keys=False)
+    world.machines[0].has_pressure = True
+    world.power_off(4)
+    once = world.apply(world.name_for(1), 1, steering={"once": True})
+    world.settle(once)
+    world.power_off(3)
+    world.start(4)
+    world.pass_s(2 * world.settings.lease_s)
+    since = len(world.said)
+    asks_everybody(world, once, 4)
+    world.pass_s(4 * world.settings.lease_s)
+    assert (world.got_keys(since), world.nodes_of(once)) == (set(), [])

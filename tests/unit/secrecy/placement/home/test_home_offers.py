@@ -259,3 +259,14 @@ def test_each_replica_runs_once_amid_faults(seed):
     world.pass_s(3 * world.settings.lease_s)
     assert [len(world.nodes_of(workload)) for workload in workloads] == [2, 1], f"seed {seed}"
     assert max(world.twins.values(), default=0) <= 2 * world.settings.lease_s, f"seed {seed}"
+
+
+def test_a_new_home_node_endorses_what_runs_before_the_first_keys():
+    world = HomeWorld(machines=2, has_keys=False)
+    web = world.apply("web", 1)
+    world.settle(web)
+    placed = world.places(web)
+    world.homes = (3,)
+    world.write(web, *world.rows[web.id])
+    world.pass_s(5 * world.settings.lease_s)
+    assert (world.places(web), world.reason_of(web, 0), len(world.nodes[3].reports.holders)) == (placed, "", 1)

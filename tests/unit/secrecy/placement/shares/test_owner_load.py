@@ -14,6 +14,7 @@ from tests.unit.secrecy.placement.simulator.doubles import GIB
 from tests.unit.secrecy.placement.simulator.nodes import HISTORIES, SETTINGS, seeds
 from tests.unit.secrecy.placement.takeovers.succession import HOME
 from veil.base.types import NOTHING, Figures
+from veil.model.wire.compatibility import WORK_AT_HOME
 from veil.model.wire.objects import namespace_id
 from veil.model.wire.placement.groups import TrialAnswer
 from veil.model.wire.placement.rounds import Accept, Decline, Open
@@ -45,7 +46,9 @@ class SameLots:
 class ObservedWorld(LendingWorld):
     def __init__(self, shares):
         self.guests, self.seen = set(), set()
-        super().__init__(shares, policy={"hourly": 0, "fewest": 1}, evaluation_s=(0.05, 0.05), settings=QUIET)
+        super().__init__(
+            shares, policy={"hourly": 0, "fewest": 1}, evaluation_s=(0.05, 0.05), settings=QUIET, least=WORK_AT_HOME.since
+        )
         self.faults.lag_s = 0
         self.machines[0].quotas["operator-8"] = replace(HALF, cpu_milli=1000)
 
