@@ -12,7 +12,7 @@ from veil.api.ports import Auditor, Drainer, ExecSource, KnownOrganisations, Len
 from veil.api.rounds import RoundSource
 from veil.api.signin.sign_ins import SignIns
 from veil.api.timelock_queue import ScheduleSource
-from veil.base.types import Clock, Random, SystemClock, SystemRandom
+from veil.base.types import Clock, Obj, Random, SystemClock, SystemRandom
 from veil.model.store.objects import ObjectStore
 from veil.secrecy.access.authorizer import Authorizer
 from veil.secrecy.access.role_book import RoleBook
@@ -39,6 +39,8 @@ class ApiSources:
     overview: OverviewSource | None = None
     datasets: DatasetSource | None = None
     usage: UsageSource | None = None
+    exposed_workloads: Callable[[], Sequence[Obj]] | None = None
+    """Returns the operator's workloads that list only their owner, and that partners could still open."""
     sign_ins: SignIns | None = None
     extensions: Sequence[ApiExtension] = ()
     authenticators: Sequence[Authenticator] = ()

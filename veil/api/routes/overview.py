@@ -33,6 +33,12 @@ class OverviewRoutes:
             router.add_post(f"{NODES.prefix}/datasets/{{name}}/approval", self._approve_program)
         if self._sources.usage is not None and not self._caller.controllers:
             router.add_get(f"{NODES.prefix}/usage", self._usage)
+        if self._sources.exposed_workloads is not None and not self._caller.controllers:
+            router.add_get(f"{NODES.prefix}/exposedworkloads", self._list_exposed_workloads)
+
+    async def _list_exposed_workloads(self, request: web.Request) -> web.Response:
+        assert self._sources.exposed_workloads is not None
+        return reply({"items": self._sources.exposed_workloads()})
 
     async def _usage(self, request: web.Request) -> web.Response:
         assert self._sources.usage is not None

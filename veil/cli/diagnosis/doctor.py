@@ -68,7 +68,7 @@ def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[Ch
 
 def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:
     from veil import __version__
-    from veil.cli.diagnosis import block_checks, lending_checks, node_checks, sealing_checks, workload_checks
+    from veil.cli.diagnosis import block_checks, home_checks, lending_checks, node_checks, sealing_checks, workload_checks
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import KEYEPOCHS, NODES
 
@@ -82,7 +82,11 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
                 epochs = client.list(KEYEPOCHS)["items"]
             block_results = list(block_checks.findings(client))
             lending_results = list(lending_checks.findings(client))
-            workload_results = [*sealing_checks.findings(client), *workload_checks.findings(client)]
+            workload_results = [
+                *sealing_checks.findings(client),
+                *home_checks.findings(client),
+                *workload_checks.findings(client),
+            ]
     except VeilError as error:
         yield CheckResult("api", Level.FAIL, error.message, error.hint, isinstance(error, Untrusted))
         return

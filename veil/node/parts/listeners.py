@@ -11,6 +11,7 @@ from veil.model.wire.objects import namespace_id
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
+from veil.node.homes.exposed_workloads import exposed_workloads
 from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
@@ -55,6 +56,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         drafts=PolicyDrafts(chain, state.projection, state.mesh),
         schedule=TimelockQueue(chain, state.projection, local.clock),
         trial_terms=ClusterTerms(state.view, local.identity.peer_id),
+        exposed_workloads=partial(exposed_workloads, state.projection, state.store, local.identity.peer_id),
         may_view=lambda namespace: state.view.access.shows_replicas(local.identity.peer_id, namespace_id(namespace)),
         lacks=health.readiness.lacks,
         is_outdated=lambda: bool(state.follower.problem),
