@@ -28,13 +28,15 @@ ADVICE = {
     "MeshJoined": "check this node's network and firewall, VEIL_LIBP2P_LISTEN and VEIL_LIBP2P_BOOTSTRAP",
     "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "
     "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Until then others relay",
-    "KeysReady": "start members that have the epoch's blobs; if there is no epoch, hold a key ceremony",
+    "KeysReady": "start members that have the epoch's blobs; if there is no epoch, `veil status` names the founders "
+    "that it waits for, or an administrator holds a key ceremony. Until the first epoch, workloads run only on their owner's "
+    "nodes, and only from least version 0.10.0",
     "KeyHolders": "rotate the keys with another committee (docs/how-to/hold-a-ceremony.md): with fewer holders a wrong "
-    "decryption goes unnoticed, and below the threshold nothing is placed",
+    "decryption goes unnoticed, and below the threshold nothing is placed on other organisations' nodes",
     "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
-    "BudgetLeft": "rotate the keys soon, unless KeysRenewed shows a renewal (docs/how-to/rotate-keys.md): nothing is placed once "
-    "they are spent",
+    "BudgetLeft": "rotate the keys soon, unless KeysRenewed shows a renewal (docs/how-to/rotate-keys.md): once they are spent, "
+    "nothing is placed on other organisations' nodes",
     "ViewComplete": "start the nodes that it names, or remove those that are gone for good. If it names this node or the chain, "
     "see docs/internals/storage.md",
     "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",

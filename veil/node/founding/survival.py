@@ -104,7 +104,8 @@ def survival(machines: Sequence[ClusterMachine], threshold: int, *, has_channel:
     if is_carried and (losses.stop_blocks or losses.needed_organisations):
         sentences.append(_WITH_A_CHANNEL)
     if losses.stop_placements:
-        sentences.append(f"while {_listed(losses.stop_placements, 'or')} is off, nothing is placed: its key share is needed")
+        needed_holders = _listed(losses.stop_placements, "or")
+        sentences.append(f"while {needed_holders} is off, nothing is placed on partners' machines: its key share is needed")
     elif losses.borne:
         sentences.append(f"placements need {threshold} of the key shares, which are on {_listed(holders, 'and')}")
     return sentences

@@ -89,6 +89,7 @@ UNDER_NOTICE = "UnderNotice"
 # of a placement (condition DecryptionChecked)
 DECRYPTION_CHECKED = "QuorumAgreed"
 DECRYPTION_UNCHECKED = "DecryptionUnchecked"
+NO_DECISION = "NoDecision"
 
 # of a winner
 STARTING = "Starting"

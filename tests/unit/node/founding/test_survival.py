@@ -101,7 +101,7 @@ def test_two_machines_each_bear_one_loss_and_not_two() -> None:
 def test_a_seat_whose_share_is_needed_stops_placements_although_blocks_go_on() -> None:
     report = reported(2, 2)
     assert (report["losses"]["stopBlocks"], report["losses"]["borne"]) == ([], ["clinic-2", "lab-2"])
-    assert "while clinic or lab is off, nothing is placed: its key share is needed" in report["survives"]
+    assert "while clinic or lab is off, nothing is placed on partners' machines: its key share is needed" in report["survives"]
 
 
 def test_a_second_machine_that_does_not_validate_is_told_why() -> None:

@@ -207,6 +207,7 @@ ENDING: dict[str, str] = {
 
 WELL: dict[str, str] = {
     "QuorumAgreed": "More committee members than the minimum agreed on the decision.",
+    "NoDecision": "It went to a node of its owner or took over a place, so the committee decrypted nothing.",
     "Appended": "It has a node, and the placement is on the chain.",
     "InSlot": "It runs in a slot of a TaskPool, and has no placement of its own.",
     "Countersigned": "It has a node. Two coordinators have signed the placement, which goes on the chain later.",

@@ -184,8 +184,9 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
 DECLINED: dict[str, tuple[Cause, str, str]] = {
     "KeyUnavailable": (
         Cause.QUORUM_MISSING,
-        "The chosen node did not get enough key shares in time to read the exact resources.",
-        "Bring committee members back. " + _DOCTOR,
+        "The chosen node did not get enough key shares in time to read the exact resources. A workload that lists only its "
+        "owner gets its keys from one of its home nodes, and not from the committee.",
+        "Bring committee members back; for a workload that lists only its owner, start one of its home nodes. " + _DOCTOR,
     ),
     "AlreadyBound": (Cause.DECLINED, "The chosen node already has this replica.", WAIT),
     "Outgrown": (Cause.DECLINED, "The replica is larger than the place that it was to take over.", WAIT),

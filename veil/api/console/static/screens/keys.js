@@ -8,7 +8,7 @@ const lasting = ({ left, days }) => (!left ? "Used up" : days === null ? counted
 
 /** By the limit that is reached first. */
 export const KeysLast = ({ of: { keys, decisions }, nodes }) => {
-  if (!keys) return html`<p class="figure">No keys yet</p><p class="note">Nothing is placed before a key ceremony.</p>`;
+  if (!keys) return html`<p class="figure">No keys yet</p><p class="note">Until then, workloads run only on their owner's nodes, and only from least version 0.10.0.</p>`;
   const renewal = html`<${Sentence} text=${RENEWAL[conditionOf(ownNode(nodes) ?? {}, "KeysRenewed").reason]} />`;
   if (!decisions) return html`<p class="figure">Not counted here</p><p class="note">Only key holders count the decisions. ${renewal}</p>`;
   return html`<p class="figure">${lasting(decisions)}</p>
