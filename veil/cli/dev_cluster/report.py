@@ -20,6 +20,7 @@ from veil.cluster.chain.events.logs import in_chain, parse
 from veil.cluster.chain.ports import ChainEvent, EpochPublished, ObjectApplied, PlacementsAppended
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import NotFound
+from veil.model.manifest.values.conditions import find_condition
 from veil.model.wire.codec import decode
 from veil.model.wire.dealers import decode_epoch
 from veil.model.wire.nodes import KeyEpoch
@@ -48,7 +49,10 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     decoded_envelope = decode(envelope, Envelope)
     terminal = TerminalWriter(sys.stdout)
     terminal.table(_leaves(instances, events))
-    terminal.table(_parts(envelope, demand, epoch, blobs))
+    is_at_home = decoded_envelope.unshared and not (demand and demand.shared_resources)
+    if demand is None and not is_at_home:
+        raise NotFound(f"the chain has no demand of {namespace}/{name} in epoch {epoch.epoch} yet", hint="try again in a moment")
+    terminal.table(_parts(envelope, demand, epoch, blobs, is_blank=is_at_home))
     threshold = epoch.threshold
     committee = len(epoch.committee)
     terminal.table(
@@ -60,8 +64,14 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
             committee=committee,
             sealed=epoch.seals_marks,
             is_founded=layout.is_founded,
+            is_at_home=is_at_home,
+            had_round=not instances or any(_had_round(instance) for instance in instances),
         )
     )
+
+
+def _had_round(instance: dict[str, Any]) -> bool:
+    return find_condition(instance, "DecryptionChecked").get("reason") != "NoDecision"
 
 
 async def _events(record: ClusterRecord) -> list[tuple[int, ChainEvent]]:
@@ -100,20 +110,22 @@ def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]
     return table
 
 
-def _anchored(namespace: str, name: str, events: list[tuple[int, ChainEvent]], epoch: KeyEpoch) -> tuple[bytes, bytes]:
-    """Returns the newest envelopes on the chain: the workload's, and that of its demand in ``epoch``."""
+def _anchored(
+    namespace: str, name: str, events: list[tuple[int, ChainEvent]], epoch: KeyEpoch
+) -> tuple[bytes, DemandEnvelope | None]:
+    """Returns the workload's newest envelope on the chain, and its demand in ``epoch`` if it has one."""
     workload_id = object_id(namespace, name)
     applied_events = [event for _, event in events if isinstance(event, ObjectApplied)]
     envelopes = [event for event in applied_events if event.object_id == workload_id and event.kind == KINDS["Workload"]]
     if not envelopes:
         raise NotFound(f"the chain has no Workload {namespace}/{name}", hint="`veil get workloads -A` lists the workloads")
     demands = [event for event in applied_events if event.object_id == demand_id(workload_id, epoch.epoch)]
-    if not demands:
-        raise NotFound(f"the chain has no demand of {namespace}/{name} in epoch {epoch.epoch} yet", hint="try again in a moment")
-    return envelopes[-1].envelope, demands[-1].envelope
+    envelope = envelopes[-1].envelope
+    demand = decode(demands[-1].envelope, DemandEnvelope) if demands else None
+    return envelope, demand if demand and demand.resources == decode(envelope, Envelope).resources else None
 
 
-def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) -> BoxedTable:
+def _parts(envelope: bytes, demand: DemandEnvelope | None, epoch: KeyEpoch, blobs: BlobStore, *, is_blank: bool) -> BoxedTable:
     """Lists the form and the size in which each part travelled."""
     workload = decode(envelope, Envelope)
     table = BoxedTable("What was sent", ("PART", "FORM", "SIZE", "SHA-256"))
@@ -123,15 +135,19 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     for part, form, digest in (
         ("image and command", "sealed" if workload.template else "in clear", workload.template or workload.body),
         ("exact resources", "sealed", workload.resources),
-        ("what a replica needs", "ciphertext", decode(demand, DemandEnvelope).demand),
+        ("a blank demand" if is_blank else "what a replica needs", "ciphertext", demand.demand if demand else b""),
     ):
-        table.add_row(part, form, f"{len(blobs.read(Digest(digest))):,} B", _short(digest.hex()))
+        if digest:
+            table.add_row(part, form, f"{len(blobs.read(Digest(digest))):,} B", _short(digest.hex()))
+    if demand is None:
+        return table
     key = PublicKeyEncryptor(blobs.read(Digest(epoch.public_key)), blobs.read(Digest(epoch.encoding)))
     free_bytes = DIFFERENCE_BYTES if key.uses_pads else len(key.telemetry(NOTHING, 0.0))
     table.add_row("what a node has free", "ciphertext", f"{free_bytes:,} B", "new in each round")
     return table
 
 
+# Many arguments: each is one fact of the placement that changes a row.
 def parties(
     *,
     public_template: bool,
@@ -141,26 +157,34 @@ def parties(
     sealed: bool,
     is_founded: bool = False,
     hidden_names: bool = False,
+    is_at_home: bool = False,
+    had_round: bool = True,
 ) -> BoxedTable:
     """Lists what each role saw, as ``veil.secrecy.access.table`` allows it. Each row adds to that of the members.
 
-    ``sealed`` is true in a key epoch that seals its marks.
+    ``sealed`` is true in a key epoch that seals its marks. ``is_at_home`` is true if only home nodes have the workload's keys.
     """
     template = "image and command"
     whole_decision = "the decision: which nodes are best or, for several replicas, the order of all that have room"
     committee_sees = "which nodes got an offer; where each replica runs" if sealed else whole_decision
     coordinator_sees = "whether any node fits; all marked nodes (the best, in no order)" if sealed else "the decision"
+    if not had_round:
+        committee_sees = "at most which nodes got an offer, and where each replica runs"
+        coordinator_sees = "which nodes accepted an offer"
+    needs = "the exact resources" if is_at_home else "what a replica needs"
     table = BoxedTable("What each party saw", ("PARTY", "IN CLEAR", "ENCRYPTED OR HASHED"), lines=True)
     names = "an alias" if hidden_names else "name, labels"
     table.add_row("readers of the chain", f"{names}, selectors, policy, number of replicas", "hashes of the rest")
     table.add_row(
         "all members",
         "the same; " + (f"{template}; " if public_template else "") + "which nodes won lately",
-        "what a replica needs" + ("" if public_template else f"; {template}"),
+        needs + ("" if public_template else f"; {template}"),
     )
-    table.add_row(f"the committee ({threshold} of {committee} decrypt)", committee_sees, "what each node has free")
+    table.add_row(
+        f"the committee ({threshold} of {committee} decrypt)", committee_sees, "what each node has free" if had_round else ""
+    )
     table.add_row("the coordinator and its stand-ins", f"{coordinator_sees}; where each replica runs", "the exact resources")
-    if sealed:
+    if sealed and had_round:
         table.add_row("each candidate", "whether it is marked itself; whether any node fits", "")
     table.add_row("nodes with an offer", "the exact resources", "")
     table.add_row(f"winners: {', '.join(sorted(set(winners))) or 'none yet'}", "everything of the replicas that they run", "")
@@ -170,6 +194,8 @@ def parties(
         f"is in the committee, and {threshold} of them together could decrypt every figure."
         + ("" if is_founded else " So could the one dealer that made its keys.")
     )
+    if is_at_home:
+        table.caption = "Only home nodes have this workload's keys. The committee has no shares of them, and no true demand."
     return table
 
 

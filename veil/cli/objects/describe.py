@@ -114,7 +114,7 @@ def _instances(client: "BlockingClient", metadata: ObjectMeta) -> Iterator[str]:
     for item in items:
         status = item.get("status") or {}
         placement = status.get("placement") or {}
-        leaf = f"shard {placement['shard']}, append {placement['sequence']}" if placement else ""
+        leaf = f"shard {placement['shard']}, append {placement['sequence']}" if "sequence" in placement else ""
         rows.append(
             [
                 item["metadata"]["name"],

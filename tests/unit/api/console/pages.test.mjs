@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import test from "node:test";
 import { nothing, take } from "../../../../veil/api/console/static/changes.js";
 import { addText, endText, forget, LINES_MAX, noLines } from "../../../../veil/api/console/static/lines.js";
-import { checksOf, PARTIES, sealsMarks, STEPS, withInstances } from "../../../../veil/api/console/static/steps.js";
+import { checksOf, hadRound, PARTIES, sealsMarks, STEPS, withInstances } from "../../../../veil/api/console/static/steps.js";
 import { allowedAfter, differences, says } from "../../../../veil/api/console/static/policy_words.js";
 import { tokenFor, tokensIn } from "../../../../veil/api/console/static/tokens.js";
 import { ofClaims, ofNodes, ofWorkloads } from "../../../../veil/api/console/static/troubles.js";
@@ -66,6 +66,12 @@ test("each check of an audit is shown once, also one that no step knows", () => 
   const steps = checksOf(audit);
   assert.deepEqual(steps.flatMap(({ checks }) => checks.map(({ check }) => check)), [...known, "of a later version"]);
   assert.ok(steps.every(({ saw }) => saw.length === PARTIES.length));
+});
+
+test("a placement at home has no steps of a round", () => {
+  const audit = { checks: [{ check: "log" }, { check: "home" }] };
+  assert.deepEqual(checksOf(audit).map(({ name }) => name), ["Offered at home", "Appended"]);
+  assert.deepEqual([hadRound(audit), hadRound({ checks: [{ check: "decision" }] })], [false, true]);
 });
 
 test("the committee is said to see an order only where the epoch does not seal its marks", () => {

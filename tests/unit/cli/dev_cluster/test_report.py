@@ -1,8 +1,13 @@
 """What `veil dev report` says that each party saw."""
 
+from unittest.mock import Mock
+
 import pytest
 
-from veil.cli.dev_cluster.report import parties
+from veil.cli.dev_cluster.report import _anchored, _parts, parties
+from veil.cluster.chain.ports import ObjectApplied
+from veil.model.wire.codec import encode
+from veil.model.wire.objects import KINDS, Envelope
 
 pytestmark = pytest.mark.unit
 
@@ -33,3 +38,17 @@ def test_without_sealed_marks_the_committee_and_the_coordinator_see_the_decision
 @pytest.mark.parametrize("public", [True, False])
 def test_members_read_only_a_public_template(public: bool) -> None:
     assert ("image" in in_clear(public_template=public)["all members"]) == public
+
+
+def test_work_at_home_is_shown_without_a_demand_or_a_decision() -> None:
+    digests = {"resources": b"r" * 32, "template": b"t" * 32}
+    workload = Envelope(kind="Workload", namespace="default", name="db", uid=bytes(16), unshared=True, **digests)
+    applied = Mock(spec=ObjectApplied, kind=KINDS["Workload"], object_id=workload.object_id, envelope=encode(workload))
+    envelope, demand = _anchored("default", "db", [(1, applied)], Mock(epoch=1))
+    sent = _parts(envelope, demand, Mock(), Mock(read=lambda digest: b"sealed"), is_blank=True)
+    assert [str(row[1]) for row in sent.rows] == ["in clear", "sealed", "sealed"]
+    saw = parties(
+        public_template=False, winners=["node-1"], threshold=2, committee=3, sealed=True, is_at_home=True, had_round=False
+    )
+    assert not [row for row in saw.rows if "mark" in str(row) or "decision" in str(row)]
+    assert "Only home nodes" in saw.caption

@@ -23,6 +23,17 @@ const TAKEOVER = [
   STEPS.at(-1),
 ];
 
+/** The steps of a replica that went to a node of its owner: it had no round. */
+const HOME = [
+  ["Offered at home", [clear("which of the owner's nodes accepted or refused"), clear("at most which nodes got an offer"), , clear("exact resources, the template"), ,], ["home"]],
+  STEPS.at(-1),
+];
+
+const stepsOf = ({ checks }) => checks.map(({ check }) => ({ takeover: TAKEOVER, home: HOME })[check]).find(Boolean) ?? STEPS;
+
+/** False if the audit shows that no round has decided the placement. */
+export const hadRound = (audit) => stepsOf(audit) === STEPS;
+
 /** What PARTIES saw instead, in a key epoch that does not seal its marks. */
 const UNSEALED = { Decrypted: [clear("at most the order of the nodes that have room"), clear("the same"), , , ,] };
 
@@ -32,7 +43,7 @@ export const sealsMarks = (epoch) => Boolean(epoch?.spec.circuits?.some(({ name 
 /** The audit's checks by step; those that belong to none come last. `noted`: the steps that the round's coordinator remembers. */
 export const checksOf = (audit, noted = [], marksSealed = true) => {
   const left = new Map(audit.checks.map((check) => [check.check, check]));
-  const steps = (left.has("takeover") ? TAKEOVER : STEPS).map(([name, saw, about]) => {
+  const steps = stepsOf(audit).map(([name, saw, about]) => {
     const checks = about.flatMap((check) => left.get(check) ?? []);
     for (const { check } of checks) left.delete(check);
     const after = noted.find(({ step }) => step === NOTED[name])?.afterMilliseconds;
