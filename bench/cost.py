@@ -116,6 +116,7 @@ def measure(replicas: int, runs: int) -> Costs:
     """Returns the means of ``runs`` placements after one that is not counted, with their sum as the step ``all``."""
     demand = Demand(replicas=replicas, cpu_milli=CPU_MILLI)
     with Cluster("containerd") as cluster:
+        cluster.ask_all_nodes()
         veil = VeilOrchestrator(Layout(cluster.directory))
         veil.time_start(demand)
         taken = [_once(cluster, veil, replace(demand)) for _ in range(runs)]

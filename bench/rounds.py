@@ -192,8 +192,12 @@ class Cluster:
         self._temporary.cleanup()
 
     def _veil(self, *arguments: str) -> None:
+        self._run("dev", *arguments, "--dir", str(self.directory))
+
+    def _run(self, *arguments: str) -> None:
         """Raises NodeUnavailable with what was printed."""
-        command = [sys.executable, "-m", "veil", "dev", *arguments, "--dir", str(self.directory)]
+        command = [sys.executable, "-m", "veil", *arguments]
+        name = " ".join(arguments[:2])
         environment = os.environ | {"PYTHONPATH": str(self._source)} if self._source else None
         try:
             done = subprocess.run(
@@ -201,11 +205,14 @@ class Cluster:
             )
         except subprocess.TimeoutExpired as error:
             hint = "run it with fewer other things at once"
-            raise NodeUnavailable(f"veil dev {arguments[0]} took over {UP_TIMEOUT_S:.0f} s", hint=hint) from error
+            raise NodeUnavailable(f"veil {name} took over {UP_TIMEOUT_S:.0f} s", hint=hint) from error
         if done.returncode:
-            raise NodeUnavailable(
-                f"veil dev {arguments[0]} ended with {done.returncode}", hint=(done.stderr or done.stdout)[-500:]
-            )
+            raise NodeUnavailable(f"veil {name} ended with {done.returncode}", hint=(done.stderr or done.stdout)[-500:])
+
+    def ask_all_nodes(self) -> None:
+        """Has a round decide each placement. The owner's only node would otherwise get an offer without one."""
+        administrator = ("--dir", str(Layout(self.directory).node("node-1")), "--keystore", str(self.directory / "admin.key"))
+        self._run("policy", "set", "--own-nodes-first", "no", *administrator)
 
     def api(self) -> ApiClient:
         return ApiClient(KubeConfig(server=f"unix://{Layout(self.directory).node('node-1') / 'api.sock'}"))
@@ -280,6 +287,7 @@ async def measure(replicas: int = 1, rounds: int = 10, runtime: str = "") -> Fig
     runtime = runtime or ("process" if why_unavailable() else "containerd")
     load_average = os.getloadavg()[0]
     with Cluster(runtime) as cluster:
+        cluster.ask_all_nodes()
         async with cluster.api() as api:
             trials = [await _try_once(cluster, api, f"round-{number}", replicas) for number in range(rounds + 1)][1:]
         told = cluster.told()
@@ -314,6 +322,7 @@ async def measure_burst(workloads: int, replicas: int, runtime: str = "") -> Bur
     """From the first API call until every replica runs; after one workload that is not counted."""
     load_average = os.getloadavg()[0]
     with Cluster(runtime or ("process" if why_unavailable() else "containerd")) as cluster:
+        cluster.ask_all_nodes()
         async with cluster.api() as api:
             await _try_once(cluster, api, "first", replicas)
             before, began_s = cluster.cpu_s(), time.time()

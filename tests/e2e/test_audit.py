@@ -24,7 +24,8 @@ def placement(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
     """A replica's placement, as `veil audit` names it; the workload is gone afterwards, because other tests count containers."""
     path = tmp_path_factory.mktemp("audit") / "audited.yaml"
     container = {"name": "main", "image": "veil.dev/busybox:1", "command": ["/bin/sleep", "1000"]}
-    spec = {"replicas": 1, "template": {"terminationGracePeriodSeconds": 1, "containers": [container]}}
+    template = {"terminationGracePeriodSeconds": 1, "containers": [container]}
+    spec = {"replicas": 1, "placement": {"policy": "Spread"}, "template": template}  # BinPack would go home without a round
     path.write_text(
         json.dumps({"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "audited"}, "spec": spec})
     )

@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, new_cluster
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, epochs, hold, key, own_status
 from tests.e2e.manual.sessions import Session
 from tests.unit.docs.pages import DOCS
@@ -60,7 +61,7 @@ def test_the_chain_proposes_and_nodes_consent(wary: Cluster, manifest: Callable[
 
     admin = ("--keystore", str(wary.directory / "admin.key"))
     all_show("KeysReady", "EpochComplete")
-    wary.veil("apply", "-f", str(manifest("closed", extra="  confidential: true")))
+    wary.veil("apply", "-f", str(manifest("closed", extra=f"{IN_A_ROUND}\n  confidential: true")))
     dealt = hold(wary, committee_of_all(wary, tmp_path))  # on node-1, which so consents
     as_admin(wary, "publish", dealt["directory"])
     key(wary, "consent", dealt["digest"], at="node-2")

@@ -18,6 +18,7 @@ import pytest
 
 from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.images import manifest_of
 from tests.e2e.cluster.names import NAMESPACE
 from tests.waiting import ENOUGH_S, eventually
@@ -81,7 +82,7 @@ def test_a_day_in_the_console(cluster: Cluster, page: Any, manifest: Callable[..
     assert "ticket" not in page.url, "what opens a session must not stay in the history"
 
     page.get_by_role("link", name="Apply a manifest").click()
-    page.get_by_role("textbox").fill(manifest("shown", replicas=2).read_text())
+    page.get_by_role("textbox").fill(manifest("shown", replicas=2, extra=IN_A_ROUND).read_text())
     _apply(page)
     expect(page.locator("main dl")).to_contain_text("Available", timeout=PLACED_MS)
     expect(page.get_by_role("gridcell", name="Running")).to_have_count(2)

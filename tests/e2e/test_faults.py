@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, kill, restart_node
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.names import IS_FOUNDED, SECOND, THIRD
 from tests.waiting import eventually
 from veil.secrecy.placement.settings import PRESETS
@@ -70,7 +71,7 @@ def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Calla
 
 def test_a_killed_coordinators_round_ends_with_one_binding(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """Every node but the user's own is killed once in the middle of placing; which of them coordinates is not asked."""
-    cluster.veil("apply", "-f", str(manifest("raced", replicas=3)))
+    cluster.veil("apply", "-f", str(manifest("raced", replicas=3, extra=IN_A_ROUND)))
     starting, killed_s = [], time.monotonic()
     for name in (SECOND, THIRD):
         time.sleep(0.7)

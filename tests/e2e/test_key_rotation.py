@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, condition, epochs, hold, key, own_status, switch_to
 from tests.waiting import eventually
 from veil.base.identity import Identity
@@ -53,8 +54,8 @@ def test_keys_are_rotated_under_running_workloads(cluster: Cluster, manifest: Ca
     """From an epoch as 0.4.0 makes them to one that seals its marks."""
 
     def run(*, public: int, confidential: int) -> None:
-        cluster.veil("apply", "-f", str(manifest("open", replicas=public, extra="  confidential: false")))
-        cluster.veil("apply", "-f", str(manifest("closed", replicas=confidential, extra=CONFIDENTIAL)))
+        cluster.veil("apply", "-f", str(manifest("open", replicas=public, extra=f"{IN_A_ROUND}\n  confidential: false")))
+        cluster.veil("apply", "-f", str(manifest("closed", replicas=confidential, extra=f"{IN_A_ROUND}\n{CONFIDENTIAL}")))
         for name in ("open", "closed"):
             cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", PATIENCE)
 

@@ -14,6 +14,7 @@ import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.names import IS_FOUNDED, SECOND
 from tests.waiting import eventually
 from veil.base.types import public_name
@@ -71,7 +72,8 @@ def newly_found(figure: int, before: dict[Path, bytes], after: dict[Path, bytes]
 def test_no_figure_leaves_a_node(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     before = shared(cluster)
     for name, memory in DEMANDS.items():
-        cluster.veil("apply", "-f", str(manifest(name, replicas=2, cpu=f"{DEMAND_CPU_MILLI}m", memory=str(memory))))
+        file = manifest(name, replicas=2, cpu=f"{DEMAND_CPU_MILLI}m", memory=str(memory), extra=IN_A_ROUND)
+        cluster.veil("apply", "-f", str(file))
     cluster.veil("wait", *(f"workload/{name}" for name in DEMANDS), "--for=condition=Available", "--timeout", PATIENCE)
     seen = shared(cluster)
     captured = sum(len(data) - len(before[file]) for file, data in seen.items() if file.name == "capture.bin")

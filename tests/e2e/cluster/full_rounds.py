@@ -13,6 +13,9 @@ from tests.waiting import eventually
 
 TRIES = 5
 
+IN_A_ROUND = "  placement: {policy: Spread}"
+"""This line of a spec has all nodes asked. BinPack tries the owner's only node first, and that needs no round."""
+
 
 def place_until(cluster: Cluster, manifest: Path, is_right: Callable[[], object], *, what: str) -> None:
     """Applies the workload that has the file's name, and anew while its placement is not right."""

@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.names import HOME, KIND, SECOND, THIRD
 from tests.e2e.manual.sessions import Session
@@ -78,7 +79,7 @@ def test_the_others_go_on_working_and_the_chain_gets_it_all(
         refused = cluster.veil("apply", "-f", str(namespace), check=False)
         assert refused.returncode != 0
         assert "stands" in refused.stderr
-        cluster.veil("apply", "-f", str(manifest("meanwhile")))
+        cluster.veil("apply", "-f", str(manifest("meanwhile", extra=IN_A_ROUND)))
         cluster.veil("delete", "workload", "deleted")
         eventually(lambda: sum(node != THIRD for node in nodes_of(cluster, "before")) == 3, timeout_s=90, what="it has moved")
         print(f"the lost replica was ready elsewhere after {time.monotonic() - off_s:.0f} s")

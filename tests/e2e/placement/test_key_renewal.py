@@ -13,6 +13,7 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, restart_node
+from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.rotation import condition, key, own_status
 from tests.waiting import eventually
 from veil.secrecy.ceremony.unattended.process import COMMAND
@@ -78,7 +79,7 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
 
     def place() -> None:
         name, began_s = f"job-{len(took_s)}", time.monotonic()
-        renewing.veil("apply", "-f", str(manifest(name, extra="  confidential: true")))
+        renewing.veil("apply", "-f", str(manifest(name, extra=f"{IN_A_ROUND}\n  confidential: true")))
         renewing.veil("rollout", "status", f"workload/{name}", "--timeout", PATIENCE)
         took_s.append(time.monotonic() - began_s)
         renewing.veil("delete", "workload", name, "--no-wait")
@@ -93,7 +94,7 @@ def test_three_epochs_follow_each_other_while_workloads_are_placed(renewing: Clu
             place()
         print(f"epoch {epoch} after {lasted_s:.0f} s; seconds to place:", *(f"{one:.1f}" for one in took_s[first:]))
 
-    renewing.veil("apply", "-f", str(manifest("lasting", extra="  confidential: true")))
+    renewing.veil("apply", "-f", str(manifest("lasting", extra=f"{IN_A_ROUND}\n  confidential: true")))
     renewing.veil("rollout", "status", "workload/lasting", "--timeout", PATIENCE)
     running = renewing.all_containers()
     place_until(1)

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
-from tests.e2e.cluster.full_rounds import is_checked, place_until
+from tests.e2e.cluster.full_rounds import IN_A_ROUND, is_checked, place_until
 from tests.e2e.cluster.names import HOME
 from tests.waiting import eventually
 
@@ -52,7 +52,8 @@ def test_a_fourth_replica_finds_no_node_of_its_own(cluster: Cluster, manifest: C
 
 
 def test_decisions_are_checked_by_more_members_than_needed(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    place_until(cluster, manifest("checked", replicas=2), lambda: is_checked(cluster, "checked"), what="QuorumAgreed")
+    file = manifest("checked", replicas=2, extra=IN_A_ROUND)
+    place_until(cluster, file, lambda: is_checked(cluster, "checked"), what="QuorumAgreed")
     cluster.veil("delete", "workload", "checked")
 
 
@@ -66,7 +67,7 @@ def test_a_profile_that_the_epoch_has_no_circuits_of_places_nothing(cluster: Clu
 
     assert "default" in policy("get")
     policy("set", "--profile", "precise", "--keystore", admin)
-    file = str(manifest("profiled"))
+    file = str(manifest("profiled", extra=IN_A_ROUND))
     try:
         cluster.veil("apply", "-f", file)
         eventually(
@@ -96,8 +97,8 @@ def trials(cluster: Cluster, node: str) -> list[str]:
 @pytest.mark.own_node
 def test_questions_are_counted_and_start_nothing(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     files = [
-        manifest("small", replicas=2),
-        manifest("huge", memory="200Gi"),
+        manifest("small", replicas=2, extra=IN_A_ROUND),
+        manifest("huge", memory="200Gi", extra=IN_A_ROUND),
         manifest("four", replicas=4, extra="  placement: {antiAffinity: true}"),
     ]
     containers, counted = set().union(*cluster.all_containers().values()), counted_decisions(cluster)

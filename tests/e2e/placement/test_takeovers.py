@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster
+from tests.e2e.cluster.names import IS_FOUNDED
+from tests.e2e.cluster.own_node import set_own_node
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.e2e]
@@ -67,6 +69,15 @@ def test_a_job_s_replicas_follow_each_other_in_one_place(cluster: Cluster, tmp_p
     assert ["takeover" in checks_of(cluster, name) for name in instances(cluster, "Succeeded")] == [False, True, True]
 
 
+@pytest.fixture
+def _away_from_home(cluster: Cluster) -> Iterator[None]:
+    """The owner's only node would take each workload without a decision."""
+    set_own_node(cluster, is_open=False)
+    yield
+    set_own_node(cluster, is_open=not IS_FOUNDED)
+
+
+@pytest.mark.usefixtures("_away_from_home")
 def test_small_workloads_of_one_file_share_decisions_and_no_pool_is_shown(cluster: Cluster, tmp_path: Path) -> None:
     names, before = {f"small-{number}" for number in range(20)}, decisions(cluster)
     apply(cluster, tmp_path / "small.yaml", *(workload(name, ["/bin/sleep", "1000"]) for name in sorted(names)))
@@ -76,4 +87,4 @@ def test_small_workloads_of_one_file_share_decisions_and_no_pool_is_shown(cluste
         return len(instances(cluster, "Running")) == len(names)
 
     eventually(all_run, timeout_s=90, what="all run", every_s=0.5)
-    assert len(decisions(cluster) - before) < len(names)
+    assert 0 < len(decisions(cluster) - before) < len(names)
