@@ -22,6 +22,7 @@ from veil.host.runtime.machine.leftovers import kill_all
 
 PAGE = "how-to/found-a-cluster.md"
 PATIENCE_S = 1200.0
+MACHINE_ANSWERS = "\n\n"
 
 
 @dataclass
@@ -94,11 +95,16 @@ class Founders:
 
     async def found_three(self) -> None:
         """The first three operators found a cluster, and accept every default."""
+        await self.found()
+        await self.add_two_founders()
+
+    async def found(self) -> None:
+        await self.types(self.organisations.operators[0], "1. Found", "\n\n" + MACHINE_ANSWERS + "all\n").ends()
+
+    async def add_two_founders(self) -> None:
         clinic, lab, city, *_ = self.organisations.operators
-        machine_answers = "\n\n"
-        await self.types(clinic, "1. Found", "\n\n" + machine_answers + "all\n").ends()
-        second = self.types(lab, "3. Join", machine_answers, LINE=await self.invites(clinic, "lab"))
-        third = self.types(city, "3. Join", machine_answers, LINE=await self.invites(clinic, "city"))
+        second = self.types(lab, "3. Join", MACHINE_ANSWERS, LINE=await self.invites(clinic, "lab"))
+        third = self.types(city, "3. Join", MACHINE_ANSWERS, LINE=await self.invites(clinic, "city"))
         await self.admit(second, "lab", clinic)
         await second.ends()
         await self.admit(third, "city", clinic, lab)

@@ -42,17 +42,38 @@ def test_three_found_a_cluster_add_a_witness_and_a_fourth_and_expel_one() -> Non
 async def _found(founders: Founders, servers: Sequence[DebianMachine]) -> str:
     a, b, c, *_ = founders.organisations.operators
     founders.organisations.begin()
-    await founders.found_three()
-    await asyncio.gather(*(server.run(LOAD_IMAGE) for server in servers[:3]))
+    await founders.found()
+    await _work_alone(founders, servers[0])
+    await founders.add_two_founders()
+    await asyncio.gather(*(server.run(LOAD_IMAGE) for server in servers[1:3]))
     commands = len(founders.terminals)
     assert commands == 8
     await founders.types(c, "5. Use it").ends()
-    print(result := f"{commands} commands; the first workload ran after {founders.organisations.took_s:.0f} s")
+    print(result := f"{commands} commands; the first workload on three machines ran after {founders.organisations.took_s:.0f} s")
     await asyncio.gather(*(founders.types(one, "5. Use it").ends() for one in (a, b)))
     status = await founders.status(a, lambda status: _signing(status) == ["city", "clinic", "lab"], "all three validate")
     assert status["keys"] == {"epoch": 1, "threshold": 2, "members": 3, "parameters": "flooded"}
     assert (status["spareMachines"], "--witness" in status["next"][-1]) == (0, True)
     return result
+
+
+async def _work_alone(founders: Founders, server: DebianMachine) -> None:
+    """The first founder runs a workload before any partner has joined, and so without keys."""
+    founder = founders.organisations.operators[0]
+    container = {"name": "main", "image": "docker.io/library/busybox:1.36", "command": ["sleep", "1000"]}
+    spec = {"template": {"terminationGracePeriodSeconds": 0, "containers": [container]}}
+    workload = {"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "alone"}, "spec": spec}
+    await server.run(LOAD_IMAGE)
+    for command in (
+        f"echo '{json.dumps(workload)}' | veil apply -f -",
+        "veil wait workload/alone --for=condition=Available --timeout 2m",
+    ):
+        typed = await founder.types(command)
+        assert typed.code == 0, typed.err
+    founders.organisations.say("the first founder's workload runs")
+    assert json.loads((await founder.types("veil status -o json")).out)["keys"] is None
+    deleted = await founder.types("veil delete workload/alone")
+    assert deleted.code == 0, deleted.err
 
 
 async def _lose_a_machine(founders: Founders, third: DebianMachine) -> None:
