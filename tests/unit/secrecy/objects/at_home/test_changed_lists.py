@@ -89,3 +89,12 @@ async def test_below_the_least_version_a_wider_list_stays_out_of_the_steering():
         await world.apply(listing(CLINIC, LAB))
         assert (world.envelope().steering.organisations, world.row().template_generation) == ((), 2)
         assert await listed(world) == [CLINIC, LAB]
+
+
+async def test_a_workload_that_drops_its_list_for_all_organisations_keeps_its_template():
+    async with clinic() as world:
+        await world.apply(listing(CLINIC))
+        before = parts_of(world)
+        await world.apply(listing())
+        assert (world.shared_pieces(), await listed(world)) == (both_pieces(1), None)
+        assert parts_of(world) == before
