@@ -171,3 +171,13 @@ async def test_below_the_least_version_a_workload_needs_keys():
         with pytest.raises(FheUnavailable, match="nothing was sent"):
             await world.first.writer.apply(valid(listing(CLINIC)), None)
         assert world.row() is None
+
+
+async def test_the_former_owner_s_node_gives_out_no_shares_after_an_accepted_hand_over():
+    async with clinic() as world:
+        await world.apply(listing(CLINIC))
+        await world.first.chain.set_namespace_owner(SPACE, LAB)
+        await world.nodes[1].chain.set_namespace_owner(SPACE, LAB)
+        await world.complete()
+        assert (world.first.projection.namespace(SPACE).homes, world.demands()) == ((), [])
+        assert world.parts_with_shares() == []
