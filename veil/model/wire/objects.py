@@ -151,7 +151,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     @property
     def listed_organisations(self) -> tuple[bytes, ...]:
         """Returns the organisations that the object names now."""
-        return self.steering.organisations or self.organisations
+        return () if self.steering.unlisted else self.steering.organisations or self.organisations
 
     @property
     def object_id(self) -> ObjectId:

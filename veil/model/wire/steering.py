@@ -69,6 +69,8 @@ class Steering(ExtensibleMessage, frozen=True):
     """True if each replica waits for its PersistentVolumeClaims, and mounts the directories that they name."""
     organisations: Annotated[tuple[Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
     """The workload's list of organisations once it was widened. The envelope keeps the first list, and so its template."""
+    unlisted: bool = field(default=False, name="!unlisted")
+    """True if the list was widened by dropping it, so that the namespace's counts."""
     claims_end_with_workload: bool = field(default=False, name="ends_claims")
     claims_end_with_replica: bool = field(default=False, name="scales_claims")
     places: Places = ()

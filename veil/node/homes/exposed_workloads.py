@@ -2,11 +2,11 @@
 
 from veil.base.identity import peer_id_text
 from veil.base.types import Obj, PeerId, namespace_of
-from veil.model.store.envelopes import demand_in, envelope_of
+from veil.model.store.envelopes import envelope_of
 from veil.model.store.names import find_stored
 from veil.model.store.objects import ObjectStore
 from veil.model.store.projection import Projection
-from veil.model.wire.objects import KINDS, Envelope, demand_id
+from veil.model.wire.objects import KINDS
 from veil.secrecy.access.access import Access
 
 
@@ -19,19 +19,12 @@ def exposed_workloads(projection: Projection, store: ObjectStore, peer: PeerId) 
         envelope = envelope_of(row) if not row.deleting and access.is_own(peer, namespace) else None
         if envelope is None or envelope.trial or not access.lists_only_owner(namespace, envelope.listed_organisations):
             continue
-        is_shared = _was_shared(projection, envelope)
+        is_shared = access.was_shared(envelope)
         homes = [_name_of(projection, home) for home in access.homes(namespace) if not access.is_own(home, namespace)]
         if (is_shared or homes) and (stored := find_stored(store, envelope)) is not None:
             names = {field: stored["metadata"][field] for field in ("namespace", "name")}
             entries.append(names | {"sharedWithCommittee": is_shared, "partnerHomes": homes})
     return entries
-
-
-def _was_shared(projection: Projection, envelope: Envelope) -> bool:
-    """True if the committee of any epoch got shares of the keys to the workload's present parts."""
-    rows = (projection.object(KINDS["Demand"], demand_id(envelope.object_id, row.epoch)) for row in projection.epochs())
-    demands = filter(None, map(demand_in, rows))
-    return not envelope.unshared or any(demand.resources == envelope.resources and demand.shared_resources for demand in demands)
 
 
 def _name_of(projection: Projection, peer: PeerId) -> str:

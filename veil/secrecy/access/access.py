@@ -5,10 +5,11 @@ from collections.abc import Collection
 from veil.base.types import Address, NamespaceId, Obj, PeerId, metadata_of, namespace_object_id, namespace_of
 from veil.cluster.chain.records import Right
 from veil.errors import Forbidden
+from veil.model.store.envelopes import demand_in
 from veil.model.store.organisations import names_only, organisations_of_namespace
 from veil.model.store.projection import Projection
 from veil.model.wire.compatibility import WORK_AT_HOME
-from veil.model.wire.objects import KINDS, Envelope, namespace_id
+from veil.model.wire.objects import KINDS, Envelope, demand_id, namespace_id
 from veil.model.wire.policy import least_version_in
 from veil.secrecy.access.table import READERS, REQUESTS, Content, Extent, Party, content_of, reads
 
@@ -173,6 +174,14 @@ class Access:
         """
         is_known = WORK_AT_HOME.is_in(least_version_in(self._projection.policy()))
         return is_known and (self._projection.namespace(namespace).awaits_owner or self.lists_only_owner(namespace, listed))
+
+    def was_shared(self, workload: Envelope) -> bool:
+        """True if the committee of any epoch has got shares of the keys to the workload's present parts."""
+        ids = (demand_id(workload.object_id, row.epoch) for row in self._projection.epochs())
+        demands = filter(None, (demand_in(self._projection.object(KINDS["Demand"], row_id)) for row_id in ids))
+        return not workload.unshared or any(
+            demand.resources == workload.resources and demand.shared_resources for demand in demands
+        )
 
     def withholds_shares(self, workload: Envelope) -> bool:
         """True if the workload was sealed without shares, and is to get none."""

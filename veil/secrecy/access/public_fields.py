@@ -73,7 +73,7 @@ PUBLIC_FIELDS = (
     PublicField(
         "which nodes may run a workload",
         "The committee checks each round's candidates from the chain alone.",
-        ("node_selector", "node_affinity", "tolerations", "runtime_class", "organisations", "vouched_labels"),
+        ("node_selector", "node_affinity", "tolerations", "runtime_class", "organisations", "unlisted", "vouched_labels"),
         ("nodeSelector", "nodeAffinity", "tolerations", "runtimeClass", "runtimeClassName"),
     ),
     PublicField(

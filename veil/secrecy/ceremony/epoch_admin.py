@@ -127,6 +127,6 @@ async def retire(chain: Registry, projection: Projection, epoch: Epoch, *, force
         raise ConfigInvalid(f"epoch {epoch} is retired already")
     if target.state == "Active" and projection.next_epoch() is None and not force:
         raise ConfigInvalid(
-            f"epoch {epoch} is the only one: without it nothing is placed", hint="publish another epoch first, or give --force"
+            f"epoch {epoch} is the only one: without it no decision is made", hint="publish another epoch first, or give --force"
         )
     await chain.retire_epoch(epoch)

@@ -204,12 +204,7 @@ class Demands:
 
     def _withholds_shares(self, row: ObjectRow, envelope: Envelope) -> bool:
         has_run = envelope.steering.once and self._has_run(row.object_id, row.template_generation)
-        return self._access.withholds_shares(envelope) or (has_run and self._has_no_shares(envelope))
-
-    def _has_no_shares(self, envelope: Envelope) -> bool:
-        """True if no committee of any epoch has got shares of the workload's present parts."""
-        demands = filter(None, (self.find(envelope.object_id, row.epoch) for row in self._projection.epochs()))
-        return envelope.unshared and not any(one.resources == envelope.resources and one.shared_resources for one in demands)
+        return self._access.withholds_shares(envelope) or (has_run and not self._access.was_shared(envelope))
 
     async def _anchor_together(
         self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup
@@ -255,7 +250,9 @@ class Demands:
             life=self._projection.life(row.object_id).name,
         )
         acting_home = self._acting.among(parts.homes)
-        if envelope.steering.once and self._has_no_shares(envelope):  # only the first knows whether a replica has had a node
+        if envelope.steering.once and not self._access.was_shared(
+            envelope
+        ):  # only the first knows whether a replica has had a node
             acting_home = parts.homes[0]
         if acting_home == self._identity.peer_id:
             reshared = await reshare_as_home(parts, keys, self._identity)

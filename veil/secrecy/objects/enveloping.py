@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 
 from msgspec.structs import replace
 
-from veil.base.types import Obj, PeerId, Random
+from veil.base.types import Obj, PeerId, Random, namespace_of
 from veil.cluster.mesh.ports import Mesh
 from veil.errors import FieldError, ManifestInvalid, MeshUnavailable
 from veil.model.manifest.ending import is_to_end
@@ -12,7 +12,7 @@ from veil.model.manifest.envelope_room import require_released_room, require_roo
 from veil.model.manifest.kubernetes.once import is_once
 from veil.model.manifest.values import organisations
 from veil.model.manifest.withheld import withheld_from
-from veil.model.store.organisations import organisations_for
+from veil.model.store.organisations import organisations_for, organisations_of_namespace
 from veil.model.store.projection import Projection
 from veil.model.wire import compatibility
 from veil.model.wire.claims import sealed_size
@@ -90,16 +90,18 @@ class Enveloping:
             )
 
     def widens(self, before: Envelope, listed: Collection[bytes]) -> bool:
-        """True if a list admits the workload now, and ``listed`` has all of it."""
+        """True if all organisations that may run the workload now still may once it names ``listed``."""
         present = organisations_for(self._projection, before)
-        return before.kind == "Workload" and bool(present) and set(present) <= set(listed)
+        wanted = listed or organisations_of_namespace(self._projection, namespace_of(before.object_id))
+        return before.kind == "Workload" and (not wanted or (bool(present) and set(present) <= set(wanted)))
 
     def with_wider_list(self, envelope: Envelope, before: Envelope) -> Envelope:
         """Returns a workload's envelope with a widened list in its steering, so that its replicas keep running."""
         listed = envelope.organisations
         if listed == before.organisations or not self.has(compatibility.WORK_AT_HOME) or not self.widens(before, listed):
             return envelope
-        widened = replace(envelope, organisations=before.organisations, steering=replace(envelope.steering, organisations=listed))
+        steering = replace(envelope.steering, organisations=listed, unlisted=not listed)
+        widened = replace(envelope, organisations=before.organisations, steering=steering)
         return widened if _fits(widened) else envelope
 
     def with_size(self, claim: Envelope, size_bytes: int) -> Envelope:

@@ -25,6 +25,7 @@ from veil.model.wire.sealed import home_key, open_part
 from veil.node.homes.shared_box import open_box
 from veil.secrecy.access.access import Access
 from veil.secrecy.fhe.sharing import SHARE_BYTES, join_secret
+from veil.secrecy.homes.acting import ActingHome
 from veil.secrecy.objects.demands import Demands
 from veil.secrecy.objects.enveloping import Enveloping
 from veil.secrecy.objects.sealing import EpochKeys, Homes, demand_of
@@ -59,6 +60,7 @@ async def write_records(world, *accounts, home=HOME.peer_id):
         store=stores.store,
         enveloping=Enveloping(stores.projection, stores.mesh, SystemRandom()),
         access=Access(stores.projection),
+        acting=ActingHome(stores.mesh, stores.projection, local.clock),
     )
     sealed = await sealer.seal(wanted, None, None, Homes((home,), b""))
     for content in sealed.contents:

@@ -29,7 +29,6 @@ from veil.node.updates import giving
 from veil.node.updates.capability import UpdatesCapability
 from veil.secrecy.access.access import Access
 from veil.secrecy.fhe.sharing import join_secret
-from veil.secrecy.objects.writing.secret_parts import WorkloadSealer
 from veil.secrecy.placement.committee import content_keys
 from veil.secrecy.placement.gate.claims import ReplicaClaim
 from veil.secrecy.placement.log import bindings, takeovers
@@ -85,9 +84,9 @@ async def test_they_get_all_of_a_workload_that_lists_a_partner(world):
 @pytest.mark.parametrize(
     ("owner", "defence", "gained"),
     [
-        (WorkloadSealer, "_stays_at_home", EVERYTHING),
-        (Access, "withholds_shares", EVERYTHING),
-        (giving, "is_guarded_at_home", {"changed Secret"}),
+        (Access, "keeps_at_home", EVERYTHING),
+        (Access, "withholds_shares", EVERYTHING - {"changed Secret"}),
+        (giving.KeyGiver, "_is_kept_at_home", {"changed Secret"}),
     ],
     ids=["sealed with shares", "shares in a demand", "a deposit"],
 )

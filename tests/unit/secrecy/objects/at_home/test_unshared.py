@@ -181,3 +181,31 @@ async def test_the_former_owner_s_node_gives_out_no_shares_after_an_accepted_han
         await world.complete()
         assert (world.first.projection.namespace(SPACE).homes, world.demands()) == ((), [])
         assert world.parts_with_shares() == []
+
+
+def single_run():
+    job = listing(parallelism=1)
+    job["spec"]["template"]["restartPolicy"] = "Never"
+    return job
+
+
+@pytest.mark.parametrize("has_run", [False, True])
+async def test_work_that_runs_at_most_once_gets_no_shares_after_a_run_that_no_committee_heard_of(has_run):
+    async with clinic(has_keys=False) as world:
+        world.first.writer.demands._has_run = lambda *template: has_run
+        await world.apply(single_run())
+        assert world.envelope().steering.once
+        await world.publish_epoch()
+        await world.complete()
+        assert world.parts_with_shares() == ([] if has_run else ["resources", "template"])
+
+
+async def test_work_that_has_shares_gets_those_of_the_next_epoch_after_a_run():
+    async with clinic(has_keys=False) as world:
+        await world.apply(single_run())
+        await world.publish_epoch()
+        await world.complete()
+        world.first.writer.demands._has_run = lambda *template: True
+        await world.publish_epoch()
+        await world.complete()
+        assert world.shared_pieces() == both_pieces(1, 2)
