@@ -22,7 +22,7 @@ def with_organisations(context: WriteContext, new: Obj, live: Obj | None) -> Obj
         return new
     name = new["metadata"].get("name")
     listed = new["spec"].get(FIELD)
-    if listed == [ALL]:
+    if listed == [ALL] and ALL not in context.known_organisations().accounts:
         return _with_list(new, [])
     if listed and isinstance(listed, list) and all(isinstance(entry, str) for entry in listed):
         return _with_list(new, _accounts(listed, context.known_organisations()))
@@ -63,6 +63,9 @@ def _with_inherited_list(context: WriteContext, new: Obj) -> Obj:
 def _accounts(listed: list[str], known: KnownOrganisations) -> list[str]:
     accounts = []
     for entry in listed:
+        if entry == ALL and ALL in known.accounts:
+            hint = "give that organisation's account, or remove the list for every organisation"
+            raise ManifestInvalid([FieldError(_PATH, f"an organisation is named {ALL}, so the word is ambiguous")], hint=hint)
         if entry == ALL:
             raise ManifestInvalid([FieldError(_PATH, f"{ALL} cannot stand beside other entries")], hint="take out one of them")
         if entry in known.accounts or entry.startswith("0x"):

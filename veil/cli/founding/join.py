@@ -45,7 +45,7 @@ def join(
     The command checks the machine, sends a request and prints six words. Read them to the members by telephone, who type them
     into `veil approve`. The command then starts the services. Run it again after an interruption.
 
-    On a terminal, it asks a new organisation which organisations may run its workloads. Without one, all may.
+    On a terminal, it asks a new organisation which organisations may run its workloads. Without one, or with --yes, all may.
     """
     from msgspec import structs
 
@@ -112,6 +112,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     rpc = machine.answers.rpc
     if rpc and (chain_id := await ask_chain(rpc, "eth_chainId")) != line.chain_id:
         raise ConfigInvalid(f"--rpc leads to the chain {chain_id}", hint=f"name an endpoint of the chain {line.chain_id}")
+    machine.asks = not is_confirmed
     await machine.prepare()
     if not machine.answers.organisation:
         admission = await _await_approvals(machine, line)

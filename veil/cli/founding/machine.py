@@ -91,6 +91,8 @@ class NewMachine:
         self.directory = directory
         self.answers = answers
         self.steps = Steps()
+        self.asks = True
+        """False if the operator wants no question."""
         self.kind = answers.line.kind if answers.line else JoinKind.ORGANISATION
         self._services = SystemdServices(directory) if has_systemd() and not no_systemd else DetachedServices(directory)
 
@@ -285,7 +287,7 @@ class NewMachine:
         Only the Namespace keeps the answer, so a run that ends before that exists asks again.
         """
         name = self.answers.organisation
-        if self.kind is JoinKind.NODE or not is_attended():
+        if self.kind is JoinKind.NODE or not self.asks or not is_attended():
             return []
         async with administration.registry(self.directory, None) as chain:
             owner, _ = await chain.read("ownerOf", namespace_id(name))

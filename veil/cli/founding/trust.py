@@ -23,6 +23,10 @@ def ask_trusted(own: str, members: Sequence[str]) -> list[str]:
     while True:
         try:
             trusted = _read_answer(click.prompt(QUESTION, default=ALL, err=True), own, members)
+        except click.Abort as abort:
+            if not isinstance(abort.__context__, EOFError):
+                raise
+            trusted = []
         except InvalidInput as error:
             print_error(error)
             continue

@@ -42,16 +42,16 @@ def _has_gpus(pool: GpuWish, task: GpuWish) -> bool:
     return pool.vendor == task.vendor and task.model in ("", pool.model) and task.memory in ("", pool.memory)
 
 
-def obstacle(pool: Shape, task: Shape) -> str:
-    """Returns why no slot of the pool can run the task; empty if each can."""
+def obstacle(pool: Shape, task: Shape, namespace: Obj | None) -> str:
+    """Returns why no slot of the pool can run the task; empty if each can. Both inherit the list of their ``namespace``."""
     if resource := exceeded_resource(pool.size, [task.size]):
         return f"it asks for more {resource} than a slot has"
     if absent := unmet_need(pool.spec["template"], task.spec["template"]):
         return f"the pool lacks {absent}"
     if task.size.gpu_count and not _has_gpus(wish_of(pool.spec["template"]), wish_of(task.spec["template"])):
         return "the pool names another vendor, gpuModel or gpuMemory"
-    wanted = task.spec["placement"]
-    given = pool.spec["placement"]
+    wanted = _with_list(task.spec["placement"], namespace)
+    given = _with_list(pool.spec["placement"], namespace)
     if task.spec.get("everyNode"):
         return "it runs on every node"
     if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):
@@ -60,6 +60,10 @@ def obstacle(pool: Shape, task: Shape) -> str:
         if value and name not in _PREFERENCES and not _is_met(name, value, given.get(name)):
             return f"the pool's placement lacks its {name}"
     return ""
+
+
+def _with_list(placement: Obj, namespace: Obj | None) -> Obj:
+    return {**placement, organisations.FIELD: placement.get(organisations.FIELD) or organisations.named_in(namespace)}
 
 
 def _is_met(rule: str, wanted: Any, given: Any) -> bool:

@@ -142,13 +142,16 @@ class TaskQueues:
             leaf_of(ready[number]): ready[number] for number in range(count) if number in ready and self._is_usable(ready[number])
         }
 
+    def namespace(self, name: str) -> Obj | None:
+        return self._store.find("Namespace", "", name)
+
     def _hindrance(self, run: Obj, size: Figures, pool: Shape | None) -> tuple[str, str] | None:
         """Returns reason and message if room alone would not let the run start."""
         task = self._store.get("Workload", *task_of(run))
         pool_title = f"the TaskPool {run['status'][POOL]['name']}"
         if pool is None:
             return NO_SLOT, f"{pool_title} is gone: apply it again, or delete this task"
-        if why := obstacle(pool, Shape(task["spec"], size)):
+        if why := obstacle(pool, Shape(task["spec"], size), self.namespace(task["metadata"]["namespace"])):
             return NO_SLOT, f"{pool_title} has changed, and {why}"
         contents = self._records.contents_for(task)
         if absent := missing_references(task["spec"]["template"], contents):
@@ -164,7 +167,7 @@ def _is_valid_pool(workload: Obj) -> bool | None:
         return None
     try:
         shape = Shape.from_spec(workload["spec"])
-        obstacle(shape, shape)
+        obstacle(shape, shape, None)
         return not any(broken(workload)) or None
     except (InvalidInput, LookupError, TypeError, ValueError, AttributeError) as error:
         log.warning("the TaskPool %s/%s cannot be read: %s", *name_of(workload), type(error).__name__)

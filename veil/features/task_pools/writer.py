@@ -149,7 +149,7 @@ class TaskWriter:
         if parts.notes is not None and parts.notes.owners:
             return "it has an owner, whose deletion every home node has to follow"
         assert parts.resources is not None
-        return obstacle(pool, Shape(wanted.spec, parts.resources.total()))
+        return obstacle(pool, Shape(wanted.spec, parts.resources.total()), self._tasks.queues.namespace(parts.namespace))
 
 
 def _unchanged_pool(task: Obj, spec: Obj) -> str:

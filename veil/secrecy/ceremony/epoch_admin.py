@@ -56,7 +56,9 @@ def _workloads_to_place(projection: Projection) -> Iterator[tuple[ObjectId, byte
     access = Access(projection)
     for row in projection.objects(KINDS["Workload"]):
         envelope = envelope_of(row) if not row.deleting else None
-        if envelope is not None and envelope.resources and not access.withholds_shares(envelope):
+        if envelope is None or not envelope.resources or access.withholds_shares(envelope):
+            continue
+        if not envelope.steering.once or access.was_shared(envelope):  # otherwise a run may keep it at home
             yield row.object_id, envelope.resources
 
 

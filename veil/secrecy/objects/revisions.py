@@ -1,9 +1,11 @@
 """Keeps a Workload's last templates on nodes that can read them, so that a rollout can be undone.
 
 A Revision exists only on this node. The API shows it as the ReplicaSet that `kubectl rollout history` and `undo` look for.
+Each has the workload's present list of organisations, so that an undo never lets a partner back in.
 """
 
 from veil.base.types import LABEL_WORKLOAD, Obj, metadata_of
+from veil.model.manifest.values import organisations
 from veil.model.rollout.instance import desired_of
 from veil.model.store.objects import ObjectStore
 
@@ -19,6 +21,7 @@ def keep(store: ObjectStore, workload: Obj) -> None:
     generation = desired_of(workload).generation
     name = f"{metadata['name']}-{generation}"
     namespace = metadata["namespace"]
+    _follow_list(store, workload)
     existing = store.find(KIND, namespace, name)
     if "template" not in workload["spec"] or (existing and existing["spec"]["workload"]["metadata"]["uid"] == metadata["uid"]):
         return
@@ -37,6 +40,17 @@ def keep(store: ObjectStore, workload: Obj) -> None:
             store.delete(KIND, namespace, revision["metadata"]["name"])
     for revision in revisions[:-REVISIONS_KEPT]:
         store.delete(KIND, namespace, revision["metadata"]["name"])
+
+
+def _follow_list(store: ObjectStore, workload: Obj) -> None:
+    listed = organisations.named_in(workload)
+    metadata = metadata_of(workload)
+    for revision in of_workload(store, metadata["namespace"], metadata["name"]):
+        kept = revision["spec"]["workload"]
+        if organisations.named_in(kept) != listed:
+            others = {name: value for name, value in kept["spec"]["placement"].items() if name != organisations.FIELD}
+            spec = kept["spec"] | {"placement": others | ({organisations.FIELD: listed} if listed else {})}
+            store.put(revision | {"spec": revision["spec"] | {"workload": kept | {"spec": spec}}})
 
 
 def of_workload(store: ObjectStore, namespace: str, name: str) -> list[Obj]:

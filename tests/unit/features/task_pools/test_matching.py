@@ -18,7 +18,7 @@ def shape(organisations: list[str]) -> Shape:
     [([A, B], [B, "0x" + "AB" * 20], True), ([A], [A, B], True), ([A], [], True), ([A, B], [A], False), ([], [A], False)],
 )
 def test_organisations_count_as_sets_of_accounts(of_pool: list[str], of_task: list[str], fits: bool) -> None:
-    assert (not obstacle(shape(of_pool), shape(of_task))) == fits
+    assert (not obstacle(shape(of_pool), shape(of_task), None)) == fits
 
 
 @pytest.mark.parametrize("policy", ["Always", "OnFailure"])
@@ -42,4 +42,12 @@ def test_a_task_gets_no_other_gpu_than_it_names(resource: str, wish: dict[str, s
         container = {"name": "a", "image": "a", "resources": {"limits": {resource: 1}}}
         return Shape.from_spec({"placement": {}, "template": {"containers": [container], **wish}})
 
-    assert (not obstacle(with_gpu("amd.com/gpu", {"gpuModel": "MI210"}), with_gpu(resource, wish))) == fits
+    assert (not obstacle(with_gpu("amd.com/gpu", {"gpuModel": "MI210"}), with_gpu(resource, wish), None)) == fits
+
+
+@pytest.mark.parametrize(
+    ("of_pool", "of_task", "fits"), [([A, B], [], False), ([], [], True), ([], [A], True), ([A, B], [A, B], True)]
+)
+def test_a_task_without_a_list_has_its_namespace_s(of_pool: list[str], of_task: list[str], fits: bool) -> None:
+    namespace = {"kind": "Namespace", "spec": {"organisations": [A]}}
+    assert (not obstacle(shape(of_pool), shape(of_task), namespace)) == fits

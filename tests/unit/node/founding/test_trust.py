@@ -62,7 +62,7 @@ async def test_the_namespace_lists_the_answer_and_its_owner(founding: Founding, 
     assert await founding.run(typed) == [{"organisations": names}]
 
 
-@pytest.mark.parametrize("typed", [None, "\n", "all\n"])
+@pytest.mark.parametrize("typed", [None, "", "\n", "all\n"])
 async def test_without_a_terminal_or_an_answer_it_has_no_list(founding: Founding, typed: str | None) -> None:
     assert await founding.run(typed) == [{}]
 

@@ -126,11 +126,12 @@ class WorkloadSealer:
         return self._access.keeps_at_home(namespace_of(parts.object_id), listed)
 
     def _keeps_sealed_parts(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
-        """True if the template is the same, unless the workload's own list is narrowed to its owner: that restarts it anyway."""
+        """True if the template is the same, unless its own list changes to its owner alone while partners may hold its parts."""
         if not _has_same_template(wanted, live, before):
             return False
         listed = wanted.parts.rules.get("organisations", ())
-        is_narrowed = listed != before.listed_organisations and not self._enveloping.widens(before, listed)
+        is_renewed = (listed and self._access.was_shared(before)) or not self._enveloping.widens(before, listed)
+        is_narrowed = listed != before.listed_organisations and is_renewed
         return not (is_narrowed and self._stays_at_home(wanted.parts, listed)) or "resources" in withheld_from(live)
 
     def _referenced_contents(self, parts: ObjectParts) -> Contents:

@@ -3,6 +3,9 @@
 import pytest
 
 from tests.unit.secrecy.objects.at_home.clinic import CITY, CLINIC, LAB, OLDER, both_pieces, clinic, listing
+from veil.api.kubernetes.revisions import hash_labels
+from veil.client.rollouts import REPLICASETS, revisions_in, rolled_back
+from veil.model.manifest.kubernetes.deployments import replica_set
 from veil.model.wire.compatibility import WORK_AT_HOME
 
 
@@ -98,3 +101,23 @@ async def test_a_workload_that_drops_its_list_for_all_organisations_keeps_its_te
         await world.apply(listing())
         assert (world.shared_pieces(), await listed(world)) == (both_pieces(1), None)
         assert parts_of(world) == before
+
+
+async def test_an_undo_keeps_the_list():
+    async with clinic() as world:
+        await world.apply(listing(image="first"))
+        await world.apply(listing(CLINIC, image="second"))
+        live, store = await world.read(), world.first.store
+        listed = [replica_set(revision, hash_labels(revision, store), 0, {}) for revision in store.list("Revision")]
+        _, undone = rolled_back(live, revisions_in(live, {REPLICASETS: listed}), 0)
+        await world.apply(undone)
+        assert undone["spec"]["template"]["containers"][0]["image"] == "first"
+        assert ((await world.read())["spec"]["placement"]["organisations"], world.shared_pieces()) == ([CLINIC], set())
+
+
+async def test_a_shared_workload_that_gets_its_owner_as_its_own_list_is_sealed_anew():
+    async with clinic() as world:
+        await world.apply(listing())
+        await world.set_namespace(CLINIC)
+        await world.apply(listing(CLINIC))
+        assert (world.envelope().unshared, world.shared_pieces()) == (True, set())
