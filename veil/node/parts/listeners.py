@@ -11,7 +11,6 @@ from veil.model.wire.objects import namespace_id
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.access.console import ConsoleListener
 from veil.node.drafts import PolicyDrafts
-from veil.node.homes.exposed_workloads import exposed_workloads
 from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
@@ -21,6 +20,7 @@ from veil.node.ports.api_writer import SecretsApart
 from veil.node.ports.capability import Capability
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
+from veil.secrecy.access.exposed_workloads import exposed_workloads
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,7 +8,7 @@ from tests.unit.secrecy.objects.at_home.clinic import CLINIC, LAB, OLDER, clinic
 from veil.cli.diagnosis import home_checks
 from veil.errors import Forbidden, NotFound
 from veil.model.wire.compatibility import WORK_AT_HOME
-from veil.node.homes.exposed_workloads import exposed_workloads
+from veil.secrecy.access.exposed_workloads import exposed_workloads
 
 RESEAL = "run `kubectl rollout restart` for each, and change their Secrets, because partners keep the old parts"
 OF_THE_COMMITTEE = "these workloads list only their owner, but members of the committee could together open them: default/hello"
