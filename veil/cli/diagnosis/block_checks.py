@@ -6,11 +6,7 @@ Other checks miss a standstill: without new blocks the endpoint still answers, a
 from collections.abc import Iterator
 
 from veil.base.types import Obj
-from veil.client.blocking import BlockingClient
 from veil.client.command_line.check_results import CheckResult, Level
-from veil.client.kinds import NODES
-from veil.client.requests import Call
-from veil.errors import Forbidden, NotFound
 from veil.model.wire.compatibility import DIVIDED_POWER
 
 RESTART = (
@@ -19,12 +15,8 @@ RESTART = (
 )
 
 
-def findings(client: BlockingClient) -> Iterator[CheckResult]:
-    """Yields what `veil status` knows of the chain; nothing on an outside chain, or for a role that may not read it."""
-    try:
-        report = client.send(Call(method="GET", path=f"{NODES.prefix}/overview"))
-    except (Forbidden, NotFound):
-        return
+def findings(report: Obj) -> Iterator[CheckResult]:
+    """Yields what the ``report`` of `veil status` knows of the chain; nothing on an outside chain."""
     if not (chain := report.get("chain")):
         return
     for warning in chain.get("warnings", ()):

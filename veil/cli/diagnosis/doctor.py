@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -16,6 +17,10 @@ from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.output import columns, dump
 from veil.errors import Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
 from veil.model.manifest.values.standstill import standstill_condition
+
+if TYPE_CHECKING:
+    from veil.cli.diagnosis.cluster_facts import ClusterFacts
+    from veil.client.blocking import BlockingClient
 
 _COLOURS = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "red"}
 
@@ -31,18 +36,32 @@ _NEEDED_FOR_TIMELOCK = {"settings", "chain", "contract"}
     help="the node's directory, on its machine (default: VEIL_DIR)",
 )
 @click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the output format")
+@click.option(
+    "--report",
+    "report_file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="also write a file for a supporter: versions and states, without names, addresses, messages or keys",
+)
 @click.pass_obj
-def doctor(connection: NodeConnection, directory: Path | None, output: str) -> None:
+def doctor(connection: NodeConnection, directory: Path | None, output: str, report_file: Path | None) -> None:
     """Check a node and its machine, and say how to fix each problem.
 
     With --dir it also checks settings, keys, journal, chain and runtime, even while the node is stopped. The exit code is 0 if
     nothing failed, 2 if something is down, and 3 if something is not what it claims to be.
     """
-    results = list(_findings(connection, directory))
+    directory = directory and directory.expanduser().resolve()
+    results, facts = _examine(connection, directory)
     if output == "json":
         click.echo(dump(_as_json(results), "json"))
     else:
         click.echo("\n".join(_table(results)))
+    if report_file is not None:
+        from veil.cli.diagnosis.support_report import support_report
+        from veil.cli.founding.running import file_errors
+
+        with file_errors():
+            report_file.expanduser().write_text(dump(support_report(results, facts, directory), "json") + "\n")
+        click.echo(f"wrote {report_file}: it has no names, addresses, messages or keys", err=True)
     raise click.exceptions.Exit(exit_code(results))
 
 
@@ -54,54 +73,56 @@ def exit_code(found: list[CheckResult]) -> int:
     return NodeUnavailable.exit_code if failed else 0
 
 
-def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:
-    if directory is not None:
-        from veil.cli.diagnosis import container_checks, local_checks, timelock_checks
+def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[CheckResult], ClusterFacts]":
+    from veil.cli.diagnosis.cluster_facts import ClusterFacts, read_facts
+    from veil.client.blocking import BlockingClient, unix_config
 
-        local_results = list(local_checks.findings(directory.expanduser().resolve(), time.time()))
-        yield from local_results
-        yield from container_checks.findings(directory.expanduser().resolve())
-        if not any(result.level is Level.FAIL and result.check in _NEEDED_FOR_TIMELOCK for result in local_results):
-            yield from timelock_checks.findings(directory.expanduser().resolve())
-    yield from _through_api(connection, directory)
+    results = list(_in_directory(directory)) if directory else []
+    facts = ClusterFacts()
+    try:
+        with BlockingClient(unix_config(directory / "api.sock") if directory else connection.config()) as client:
+            facts = read_facts(client)
+            results += list(_through_api(client, facts))
+    except VeilError as error:
+        is_untrusted = isinstance(error, Untrusted)
+        results.append(CheckResult("api", Level.FAIL, error.message, error.hint, is_untrusted, error_class=type(error).__name__))
+    return results, facts
 
 
-def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:
+def _in_directory(directory: Path) -> Iterator[CheckResult]:
+    from veil.cli.diagnosis import container_checks, local_checks, timelock_checks
+
+    local_results = list(local_checks.findings(directory, time.time()))
+    yield from local_results
+    yield from container_checks.findings(directory)
+    if not any(result.level is Level.FAIL and result.check in _NEEDED_FOR_TIMELOCK for result in local_results):
+        yield from timelock_checks.findings(directory)
+
+
+def _through_api(client: "BlockingClient", facts: "ClusterFacts") -> Iterator[CheckResult]:
+    """Raises what the client raises."""
     from veil import __version__
     from veil.cli.diagnosis import block_checks, home_checks, lending_checks, node_checks, sealing_checks, workload_checks
-    from veil.client.blocking import BlockingClient, unix_config
-    from veil.client.kinds import KEYEPOCHS, NODES
+    from veil.client.kinds import KEYEPOCHS
 
-    try:
-        config = connection.config() if directory is None else unix_config(directory.expanduser().resolve() / "api.sock")
-        with BlockingClient(config) as client:
-            version = client.version()["gitVersion"]
-            nodes = client.list(NODES)["items"]
-            epochs = []
-            with suppress(Forbidden, NotFound):  # a role may read only Nodes, and 0.1.0 has no KeyEpochs
-                epochs = client.list(KEYEPOCHS)["items"]
-            block_results = list(block_checks.findings(client))
-            lending_results = list(lending_checks.findings(client))
-            workload_results = [
-                *sealing_checks.findings(client),
-                *home_checks.findings(client),
-                *workload_checks.findings(client),
-            ]
-    except VeilError as error:
-        yield CheckResult("api", Level.FAIL, error.message, error.hint, isinstance(error, Untrusted))
-        return
-    yield CheckResult("api", Level.OK, f"{config.server} answers")
+    version = client.version()["gitVersion"]
+    epochs = []
+    with suppress(Forbidden, NotFound):  # a role may read only Nodes, and 0.1.0 has no KeyEpochs
+        epochs = client.list(KEYEPOCHS)["items"]
+    yield CheckResult("api", Level.OK, f"{client.config.server} answers")
     if version.endswith(f"-{__version__}"):
         yield CheckResult("version", Level.OK, __version__)
     else:
         yield CheckResult(
             "version", Level.WARN, f"this is {__version__}, the node is {version}", "use the same version on both sides"
         )
-    yield from (result for result in block_results if result.check != "blocks" or not standstill_condition(nodes))
-    yield from node_checks.findings(nodes)
-    yield from node_checks.of_next_epoch(epochs, nodes)
-    yield from lending_results
-    yield from workload_results
+    for result in block_checks.findings(facts.overview):
+        if result.check != "blocks" or not standstill_condition(facts.nodes):
+            yield result
+    yield from node_checks.findings(facts.nodes)
+    yield from node_checks.of_next_epoch(epochs, facts.nodes)
+    for checks in (lending_checks, sealing_checks, home_checks, workload_checks):
+        yield from checks.findings(client)
 
 
 def _table(results: list[CheckResult]) -> Iterator[str]:

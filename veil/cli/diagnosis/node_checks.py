@@ -186,9 +186,9 @@ def _check_conditions(own: Obj) -> Iterator[CheckResult]:
         else:
             level = Level.WARN if kind in _DISPENSABLE or (in_cluster and kind == _ISOLATED) else Level.FAIL
             error_class = entry.get("errorClass") or sentences.error_class_in(message)
-            yield CheckResult(
-                kind, level, summary, _advice(kind, str(entry.get("reason")), error_class), error_class in _UNTRUSTED
-            )
+            reason = str(entry.get("reason"))
+            todo = _advice(kind, reason, error_class)
+            yield CheckResult(kind, level, summary, todo, error_class in _UNTRUSTED, reason, error_class)
 
 
 def _advice(kind: str, reason: str, error_class: str) -> str:

@@ -20,6 +20,9 @@ class CheckResult(NamedTuple):
     message: str
     todo: str = ""
     untrusted: bool = False
+    reason: str = ""
+    """The reason of the node's condition, if the check shows one that needs attention."""
+    error_class: str = ""
 
 
 ADD_RIGHT = "have an administrator add the right to the Role veil, or run `helm upgrade` with the chart of this version"

@@ -467,7 +467,7 @@ async def test_doctor_says_what_a_second_machine_costs(
     overview = report.empty_report("ours", 3) | {"smallMembers": ["kiosk"]}
     overview["organisations"] = [{"name": "lab", "nodes": ["lab", "gpu"]}, {"name": "city", "nodes": ["city", "kiosk"]}]
     await report.add_chain(tmp_path, overview)
-    messages = [check.message for check in block_checks.findings(Mock(send=lambda _: overview)) if check.level is Level.WARN]
+    messages = [check.message for check in block_checks.findings(overview) if check.level is Level.WARN]
     assert [message[: len(warning)] for message in messages] == [warning] * bool(warning)
     assert not any("city" in message for message in messages)
 
