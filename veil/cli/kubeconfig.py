@@ -4,6 +4,7 @@ from pathlib import Path
 
 import click
 
+from veil.cli.local_address import note_if_local
 from veil.client.command_line.connection import NodeConnection
 
 
@@ -23,6 +24,7 @@ def kubeconfig(connection: NodeConnection, target: Path | None) -> None:
     name = config.context or "veil"
     if target is None:
         click.echo(dump({name: config}, name), nl=False)
-        return
-    write(target.expanduser(), {name: config}, name)
-    click.echo(f"wrote {target}: it contains the node's token, keep it private")
+    else:
+        write(target.expanduser(), {name: config}, name)
+        click.echo(f"wrote {target}: it contains the node's token, keep it private")
+    note_if_local(config.server)

@@ -366,7 +366,9 @@ class NewMachine:
         if kubeconfig.config_path().resolve() != own:
             self.steps.note(f"`veil` asks another cluster by default. For this one: export VEIL_KUBECONFIG={own}")
         self.steps.note(f"for `veil node`, `veil organisation` and the like: export VEIL_DIR={self.directory}")
-        for sentence in (f"for kubectl and Helm: export KUBECONFIG={own}", *init.advice_on_guests(self.directory)):
+        self.steps.note(f"for kubectl and Helm: export KUBECONFIG={own}")
+        self.steps.note("for a laptop or a colleague: `veil token create NAME --role edit -o kubeconfig`")
+        for sentence in init.advice_on_guests(self.directory):
             self.steps.note(sentence)
 
 

@@ -10,6 +10,7 @@ import click
 
 from veil.base.output.printable import printable
 from veil.base.types import Secret
+from veil.cli.local_address import note_if_local
 from veil.client.command_line.connection import NodeConnection
 from veil.errors import ConfigInvalid
 
@@ -55,6 +56,7 @@ def login(
         if url:
             raise ConfigInvalid("--share is about the kubeconfig's node", hint="leave out the address")
         click.echo(_for_colleagues(connection, namespace))
+        note_if_local(connection.config().server, "this command")
         return
     path = connection.path.expanduser()
     if not url and not path.exists():

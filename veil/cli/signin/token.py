@@ -8,6 +8,7 @@ import msgspec
 
 from veil.base.output.printable import printable
 from veil.base.types import Obj, Secret
+from veil.cli.local_address import note_if_local
 from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import columns, dump
@@ -51,6 +52,7 @@ def create(
     if output == "kubeconfig":
         config = replace(connection.config(), token=Secret(answer["token"].encode()), plugin=None, namespace=namespace)
         click.echo(kubeconfig.dump({answer["name"]: config}, answer["name"]), nl=False)
+        note_if_local(config.server)
     elif output:
         click.echo(dump(answer, output))
     else:

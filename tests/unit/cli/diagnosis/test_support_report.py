@@ -25,9 +25,7 @@ PLANTED = "planted"
 async def plant(served: FakeNode, directory: Path) -> None:
     """Puts the word into every text that the doctor reads, and into the files beside them."""
     failing = condition("FheReady", "False", "EvaluatorMissing", "planted-token") | {"errorClass": "HeadMismatch"}
-    odd = condition("plantedType", "False", "plantedReason", "planted/planted-workload") | {
-        "errorClass": "plantedError"
-    }
+    odd = condition("plantedType", "False", "plantedReason", "planted/planted-workload") | {"errorClass": "plantedError"}
     served.store.put(a_node("planted-node", HERE, condition("Registered"), failing, odd, keyEpoch=EPOCH, version="0.10.0"))
     served.store.put(a_node("planted-partner", phase="plantedPhase", version="0.9.0+planted", operator="0xplanted"))
     metadata = {"name": "planted-secret", "namespace": "default"}
