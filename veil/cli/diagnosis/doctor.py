@@ -4,6 +4,7 @@ Through the node's API it shows what the node says of itself and of the others. 
 settings, keys, journal, chain and runtime directly, even while the node does not run.
 """
 
+import os
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -25,6 +26,9 @@ if TYPE_CHECKING:
 _COLOURS = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "red"}
 
 _NEEDED_FOR_TIMELOCK = {"settings", "chain", "contract"}
+
+_START_NODE = "start the node; for a service, see `systemctl status veil-node`"
+_NAME_NODE = "on the node's machine, run `veil doctor --dir DIR` as root; elsewhere, name a node's kubeconfig in VEIL_KUBECONFIG"
 
 
 @click.command()
@@ -49,7 +53,7 @@ def doctor(connection: NodeConnection, directory: Path | None, output: str, repo
     With --dir it also checks settings, keys, journal, chain and runtime, even while the node is stopped. The exit code is 0 if
     nothing failed, 2 if something is down, and 3 if something is not what it claims to be.
     """
-    directory = directory and directory.expanduser().resolve()
+    directory = directory.expanduser().resolve() if directory else _founded_here(connection)
     results, facts = _examine(connection, directory)
     if output == "json":
         click.echo(dump(_as_json(results), "json"))
@@ -73,19 +77,62 @@ def exit_code(found: list[CheckResult]) -> int:
     return NodeUnavailable.exit_code if failed else 0
 
 
+def _founded_here(connection: NodeConnection) -> Path | None:
+    """Returns the directory of a machine that has no kubeconfig yet, because it is still founding or joining."""
+    from veil.client.kubeconfig import DEFAULT_PATH
+
+    if connection.path != DEFAULT_PATH.expanduser() or os.path.exists(connection.path):
+        return None
+    from veil.cli.diagnosis.founding_checks import usual_directory
+
+    return usual_directory()
+
+
 def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[CheckResult], ClusterFacts]":
+    from veil.cli.diagnosis.cluster_facts import ClusterFacts
+
+    if directory is None:
+        return _ask_node(connection, None, [], is_founded=False)
+    from veil.cli.diagnosis import founding_checks
+    from veil.node.founding.answers import read_answers
+
+    try:
+        answers = read_answers(directory)
+    except (VeilError, OSError):  # the other checks say what is unreadable
+        answers = None
+    if answers and not answers.organisation:
+        return [founding_checks.not_admitted(answers)], ClusterFacts()
+    if answers and founding_checks.is_witness(answers):
+        return founding_checks.of_witness(directory, answers), ClusterFacts()
+    results = founding_checks.unfinished(directory, answers) if answers else []
+    for result in _in_directory(directory):
+        is_own_chain_down = answers and answers.runs_chain and (result.check, result.level) == ("chain", Level.FAIL)
+        results.append(result._replace(todo=founding_checks.START_CHAIN) if is_own_chain_down else result)
+    return _ask_node(connection, directory, results, is_founded=answers is not None)
+
+
+def _ask_node(
+    connection: NodeConnection, directory: Path | None, earlier: list[CheckResult], *, is_founded: bool
+) -> "tuple[list[CheckResult], ClusterFacts]":
+    """Adds the node's own results to the ``earlier`` ones, and words all for the kind of cluster."""
     from veil.cli.diagnosis.cluster_facts import ClusterFacts, read_facts
     from veil.client.blocking import BlockingClient, unix_config
 
-    results = list(_in_directory(directory)) if directory else []
     facts = ClusterFacts()
     try:
         with BlockingClient(unix_config(directory / "api.sock") if directory else connection.config()) as client:
             facts = read_facts(client)
-            results += list(_through_api(client, facts))
+            results = [*earlier, *_through_api(client, facts)]
     except VeilError as error:
-        is_untrusted = isinstance(error, Untrusted)
-        results.append(CheckResult("api", Level.FAIL, error.message, error.hint, is_untrusted, error_class=type(error).__name__))
+        todo = error.hint
+        if "`veil dev " in todo:  # the client's advice is for a first try, and an operator has a node already
+            todo = _START_NODE if directory else _NAME_NODE
+        failure = CheckResult("api", Level.FAIL, error.message, todo, isinstance(error, Untrusted), "", type(error).__name__)
+        results = [*earlier, failure]
+    if is_founded or facts.is_founded:
+        from veil.cli.diagnosis.founder_advice import for_founders
+
+        results = [for_founders(result, facts.overview) for result in results]
     return results, facts
 
 

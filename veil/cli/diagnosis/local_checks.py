@@ -11,6 +11,7 @@ import socket
 import sqlite3
 import stat
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from veil.base.identity import peer_id_in, peer_id_text
@@ -24,6 +25,8 @@ from veil.cluster.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.cluster.chain.events.first_block import check_first_block
 from veil.cluster.light_client.sources import reads_through_seats
 from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.rules.blocks import AHEAD_MAX_S
+from veil.cluster.members_chain.watch.verdict import CLOCK_HINT, read_verdict
 from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.features import modules_named
@@ -192,11 +195,22 @@ def _check_clock(age_s: float, settings: NodeSettings) -> CheckResult:
         text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
         return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
     if ChainFiles(settings.directory).genesis.exists() or reads_through_seats(settings.directory):  # few blocks when idle
-        return CheckResult("clock", Level.OK, "the newest block is not in this machine's future")
+        return _check_members_clock(age_s, ChainFiles(settings.directory))
     if age_s > SILENCE_MAX_S:
         text = f"the newest block is {age_s:.0f} s old: the chain is quiet or stands, the endpoint lags, or this clock is ahead"
         return CheckResult("clock", Level.WARN, text, "see BlocksCome and ClockRight, or compare another RPC endpoint")
     return CheckResult("clock", Level.OK, "the newest block is fresh by this machine's clock")
+
+
+def _check_members_clock(age_s: float, files: ChainFiles) -> CheckResult:
+    """Checks the clock at the tolerance of the members' chain. It only warns, because the other clock may be the wrong one."""
+    with suppress(VeilError, OSError):  # a small member has no validator
+        if (verdict := read_verdict(files.verdict(files.read_genesis()))) and verdict.clock_problem:
+            return CheckResult("clock", Level.WARN, verdict.clock_problem, CLOCK_HINT)
+    if age_s < -AHEAD_MAX_S:
+        text = f"the newest block is {-age_s:.0f} s ahead of this machine's clock, and the chain allows {AHEAD_MAX_S} s"
+        return CheckResult("clock", Level.WARN, text, "set the machine's clock (NTP)")
+    return CheckResult("clock", Level.OK, f"the others' last block was at most {AHEAD_MAX_S} s ahead of this machine's clock")
 
 
 def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:

@@ -20,7 +20,16 @@ from veil.cluster.members_chain.programs.geth import GethClient
 from veil.cluster.members_chain.registry import RegistryReader, ValidatorSeat
 from veil.cluster.members_chain.rules import allowance
 from veil.cluster.members_chain.rules.announcements import TAG, KeyAnnouncement, next_machines, read_announcement
-from veil.cluster.members_chain.rules.blocks import LEAD_S, BlockProposal, EvmBlock, Grant, next_time_s, objection, proposal_in
+from veil.cluster.members_chain.rules.blocks import (
+    AHEAD_MAX_S,
+    LEAD_S,
+    BlockProposal,
+    EvmBlock,
+    Grant,
+    next_time_s,
+    objection,
+    proposal_in,
+)
 from veil.cluster.members_chain.rules.genesis import Genesis, ValidatorMachine
 from veil.cluster.members_chain.rules.membership import TAKES_BLOCKS, ChainMembership
 from veil.cluster.members_chain.rules.removals import ChainParty, SignedRemoval, signatures_needed
@@ -76,6 +85,10 @@ class ChainApplication:
         """Caches the organisations at one block, because a member can send any number of removals that have to be checked."""
         self._overdue_at: dict[int, int] = {}
         """Maps the number of each pending list of barred organisations to the last block that may omit that list."""
+        self._proposed = b""
+        """The hash of the last block that this machine has proposed."""
+        self.peer_ahead_s = 0
+        """How far the last proposal of another validator was ahead of this machine's clock; 0 within AHEAD_MAX_S."""
 
     @property
     def membership(self) -> ChainMembership:
@@ -131,6 +144,7 @@ class ChainApplication:
             await asyncio.sleep(self._applied_s + self._pace.busy_s - self._clock.monotonic_s())
         time_s = next_time_s(self.head, self._clock.now_s())
         block = await self._geth.build(self.head, time_s, await self._grants(time_s))
+        self._proposed = block.block_hash
         return [BlockProposal((block,), await self._removal_among(waiting)).to_bytes()]
 
     async def accepts(self, transactions: Sequence[bytes]) -> bool:
@@ -223,6 +237,7 @@ class ChainApplication:
                 else "it does not repeat the blocks that this machine has"
             )
         block, *more = proposal.blocks
+        self._compare_clocks(block)
         if reason := "it has several blocks" if more else objection(block, self.head, self._clock.now_s()):
             return reason
         if block.grants != await self._grants(block.time_s):
@@ -232,6 +247,12 @@ class ChainApplication:
         if not proposal.removal and block.number > self._overdue_at.get(self.membership.bars.number + 1, block.number):
             return "it leaves out a removal that a majority has signed"
         return await self._geth.execute(block)
+
+    def _compare_clocks(self, block: EvmBlock) -> None:
+        """Notes a proposer's lead. Among three, a slow machine vetoes each such block, so the chain never shows it."""
+        if block.block_hash != self._proposed:
+            ahead_s = block.time_s - int(self._clock.now_s())
+            self.peer_ahead_s = ahead_s if ahead_s > AHEAD_MAX_S else 0
 
     async def _repeat_old_blocks(self) -> list[bytes]:
         """Returns the proposal that repeats the next blocks from before a recovery; empty if this machine lacks one of them."""

@@ -21,7 +21,7 @@ from veil.cluster.members_chain.rules.blocks import FRESH_S, IDLE_S
 from veil.cluster.members_chain.rules.membership import TAKES_BLOCKS
 from veil.cluster.members_chain.rules.power import POWER, has_quorum, quorum
 from veil.cluster.members_chain.watch.disk import DISK_HINT, disk_forecast
-from veil.cluster.members_chain.watch.verdict import read_verdict
+from veil.cluster.members_chain.watch.verdict import CLOCK_HINT, read_verdict
 from veil.errors import ChainUnavailable
 
 OLD_SERVICE = "the service veil-chain or its programs are of another release"
@@ -168,6 +168,8 @@ async def chain_status(directory: Path) -> ChainStatus:
     warnings = [] if verdict and verdict.release == __version__ else [(OLD_SERVICE, UPDATE_HINT)]
     if filling := disk_forecast(files).warning:
         warnings.append((filling, DISK_HINT))
+    if verdict and verdict.clock_problem:
+        warnings.append((verdict.clock_problem, CLOCK_HINT))
     validators = []
     for key, power in voting.validators.items():
         owner = owners.get(key, KeyOwner(b"", key.hex()[:12], b""))

@@ -139,6 +139,19 @@ async def test_a_proposer_whose_clock_is_behind_waits_no_longer_than_one_pause(t
     assert clock.monotonic_s() == BlockPace().busy_s
 
 
+async def test_a_slow_clock_is_noticed_by_another_validators_proposal(tmp_path: Path) -> None:
+    clock = HandClock()
+    slow = await started(tmp_path / "slow", FakeGeth(), clock=clock)
+    right_s = int(clock.now_s()) + 300
+    others = await proposed(slow, time_s=right_s, block_hash=C)
+    assert not await slow.accepts(others)
+    assert await slow.accepts(await slow.propose([]))
+    assert slow.peer_ahead_s == 300, "its own proposal says nothing about its clock"
+    clock.time_s = right_s - AHEAD_MAX_S
+    assert await slow.accepts(others)
+    assert slow.peer_ahead_s == 0
+
+
 async def test_only_one_block_in_its_shortest_form_gets_a_vote(app: ChainApplication) -> None:
     (good,) = await proposed(app)
     padded = msgspec.msgpack.encode([*msgspec.msgpack.decode(good), bytes(1000)])

@@ -36,7 +36,8 @@ class WatchedChain:
         self.registry.least_version.return_value, self.registry.turns_end_s.return_value = (0, 9, 0), 0
         self.registry.membership.return_value = Mock(accounts=[A])
         clock = Mock(now_s=lambda: self.now_s, monotonic_s=lambda: self.now_s)
-        self.watch = BlockWatch(path, A, Mock(head=self.head), self.comet, EmptyBlocks(self.geth, self.registry, A), clock)
+        self.application = Mock(head=self.head, peer_ahead_s=0)
+        self.watch = BlockWatch(path, A, self.application, self.comet, EmptyBlocks(self.geth, self.registry, A), clock)
 
     async def is_stopped_after(self, seconds: int, *, step_s: int = 1, makes_blocks: bool = False) -> bool:
         for _ in range(0, seconds, step_s):
@@ -53,6 +54,15 @@ async def chain(tmp_path: Path) -> WatchedChain:
     chain = WatchedChain(tmp_path / "verdict")
     await chain.is_stopped_after(5, makes_blocks=True)
     return chain
+
+
+async def test_the_verdict_reports_a_slow_clock_until_it_is_set(chain: WatchedChain) -> None:
+    chain.application.peer_ahead_s = 298
+    await chain.watch.look()
+    assert "298 s ahead" in read_verdict(chain.path).clock_problem
+    chain.application.peer_ahead_s = 0
+    await chain.watch.look()
+    assert read_verdict(chain.path).clock_problem == ""
 
 
 async def test_an_idle_chain_rests_until_the_next_term(chain: WatchedChain) -> None:

@@ -108,7 +108,8 @@ class BlockWatch:
             self._wait = self._wait or BlockWait(now_s)
             reaches_quorum = has_quorum(self._validators, self._validators.keys() - missing)
             is_stopped |= self._wait.has_timed_out(voting, now_s, has_quorum=reaches_quorum)
-        self._store(ChainVerdict(service_release(), head.number if is_stopped else None, cut_off))
+        stopped_at = head.number if is_stopped else None
+        self._store(ChainVerdict(service_release(), stopped_at, cut_off, self._application.peer_ahead_s))
 
     def _store(self, verdict: ChainVerdict) -> None:
         if verdict == self._verdict and self._path.exists():

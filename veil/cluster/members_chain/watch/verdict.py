@@ -8,6 +8,7 @@ import msgspec
 from veil import __version__
 from veil.cluster.members_chain.programs.comet import VotingState
 from veil.cluster.members_chain.programs.install import missing_programs
+from veil.cluster.members_chain.rules.blocks import AHEAD_MAX_S
 
 OUT_OF_REACH_S = 3.0
 """How long a block may take while too few validators are within reach."""
@@ -21,6 +22,8 @@ NO_BLOCK_S = 20.0
 STEP_MAX_S = 2.0
 """A longer time between two checks counts only as this much: the machine itself was busy."""
 
+CLOCK_HINT = "set this machine's clock (NTP); if it is right, have the others check theirs. Their next block ends this warning"
+
 
 class ChainVerdict(msgspec.Struct, frozen=True):
     """Holds what the service has found, for the node and the commands."""
@@ -31,6 +34,14 @@ class ChainVerdict(msgspec.Struct, frozen=True):
     """The block after which the chain has stopped."""
     cut_off: frozenset[str] = frozenset()
     """The machines that still have a connection, and do not answer."""
+    peer_ahead_s: int = 0
+    """How far another validator's clock is ahead of this machine's, if that is more than the chain allows."""
+
+    @property
+    def clock_problem(self) -> str:
+        if not self.peer_ahead_s:
+            return ""
+        return f"another validator's clock is {self.peer_ahead_s} s ahead of this machine's, and the chain allows {AHEAD_MAX_S} s"
 
 
 @cache

@@ -1,0 +1,125 @@
+"""`veil doctor` knows a founded cluster and a joining machine, and gives a founder no administrator's step."""
+
+import json
+import re
+from pathlib import Path
+from unittest.mock import AsyncMock, Mock
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from tests.doubles.api import FakeNode
+from tests.unit.cli.diagnosis.test_doctor import HERE, FakeRpc, a_node, chain, condition, directory
+from tests.unit.cli.invocation import Veil
+from tests.unit.cluster.members_chain.test_application import GENESIS
+from tests.unit.node.founding.lines import CHARTER, LINE
+from veil.base.durable import replace_file
+from veil.cli.diagnosis.founder_advice import for_founders
+from veil.cli.diagnosis.node_checks import findings
+from veil.cli.registry import administration
+from veil.client.command_line.check_results import CheckResult, Level
+from veil.cluster.chain.organisations.requests import JoinKind
+from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.status import ChainStatus
+from veil.cluster.members_chain.watch.verdict import ChainVerdict
+from veil.node.founding import report
+from veil.node.founding.answers import OperatorAnswers, write_answers
+
+__all__ = ["directory"]
+
+JOINING = OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", LINE)
+MEMBER = replace(JOINING, organisation="lab")
+NOT_FOR_FOUNDERS = re.compile(r"veil dev|administrator|KEY_ADMIN|proposer|ceremony|rotate the keys|VEIL_CHAIN_RPC")
+
+
+async def checks(veil: Veil, *options: str) -> dict[str, dict[str, str]]:
+    return {check["check"]: check for check in json.loads((await veil("doctor", "-o", "json", *options)).out)["checks"]}
+
+
+@pytest.fixture
+def usual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, veil: Veil) -> Path:
+    """Returns the usual directory of a machine without a kubeconfig."""
+    monkeypatch.delenv("VEIL_KUBECONFIG")
+    monkeypatch.delenv("VEIL_DIR", raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr(administration, "USUAL_DIRECTORY", tmp_path / "usual")
+    return tmp_path / "usual"
+
+
+async def test_a_joining_machine_is_found_without_options(veil: Veil, usual: Path) -> None:
+    assert "--dir DIR" in (await checks(veil))["api"]["todo"]
+    write_answers(usual, JOINING)
+    code, out, _ = await veil("doctor")
+    assert (code, "no member of research yet" in out, NOT_FOR_FOUNDERS.findall(out)) == (2, True, [])
+    assert f"{LINE.host} at TCP port 4004" in out
+    assert list(await checks(veil, "--dir", str(usual))) == ["founding"]
+    assert "founding" not in (await veil("--kubeconfig", str(usual / "another"), "doctor")).out
+
+
+async def test_a_member_whose_services_are_down_is_sent_to_them(veil: Veil, directory: Path) -> None:
+    write_answers(directory, MEMBER)
+    results = await checks(veil, "--dir", str(directory))
+    assert ("veil join" in results["founding"]["todo"], results["founding"]["state"]) == (True, "warn")
+    assert ("veil-chain" in results["chain"]["todo"], "veil-node" in results["api"]["todo"]) == (True, True)
+    assert NOT_FOR_FOUNDERS.findall(json.dumps(results)) == []
+    (directory / "kubeconfig").touch()
+    assert "founding" not in await checks(veil, "--dir", str(directory))
+
+
+async def test_a_witness_needs_only_its_chain(veil: Veil, usual: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write_answers(usual, replace(MEMBER, line=replace(LINE, kind=JoinKind.WITNESS)))
+    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"chain": "fail"}
+    monkeypatch.setattr(report, "chain_status", AsyncMock(return_value=ChainStatus(7, 5, False, 3, ())))
+    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"blocks": "ok"}
+
+
+@pytest.mark.parametrize(
+    ("founders", "advice"), [(3, "wait for city to join"), (2, "are making the first keys"), (0, "holds a key ceremony")]
+)
+async def test_missing_keys_are_explained_by_the_kind_of_cluster(
+    veil: Veil, served: FakeNode, directory: Path, founders: int, advice: str
+) -> None:
+    overview = report.empty_report("research", founders) | {"invitedFounders": ["city"]}
+    overview["organisations"] = [{"name": "clinic"}, {"name": "lab"}]
+    served.give(overview=Mock(report=AsyncMock(return_value=overview)))
+    await served.server.listen_unix(directory / "api.sock")
+    served.store.put(a_node("n1", HERE, condition("Registered"), condition("KeysReady", "False", "EpochIncomplete")))
+    keys = (await checks(veil, "--dir", str(directory)))["KeysReady"]
+    assert (keys["state"], advice in keys["todo"]) == ("fail", True)
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        condition("KeysReady", "False", "EpochNotAccepted"),
+        condition("KeyHolders", "False", "HolderLeft"),
+        condition("BudgetLeft", "False", "NearlySpent"),
+        condition("FheReady", "False", "JournalLost"),
+        condition("LimitsKept", "False", "WeakeningAnnounced"),
+        condition("LimitsKept", "True", "NoNotice", "an administrator can weaken the policy's limits at once"),
+        condition("KeysRenewed", "False", "KeyAdminNeeded", "a holder of KEY_ADMIN runs `veil key activate 2`"),
+    ],
+    ids=lambda entry: entry["reason"],
+)
+def test_a_founder_gets_no_administrators_step(entry: dict[str, str]) -> None:
+    (result,) = [result for result in findings([a_node("n1", condition("Registered"), entry)]) if result.level is not Level.OK]
+    assert NOT_FOR_FOUNDERS.search(result.todo)
+    worded = for_founders(result, {})
+    assert (worded.level, NOT_FOR_FOUNDERS.findall(worded.message + worded.todo)) == (result.level, [])
+
+
+def test_a_kubernetes_clusters_administrator_stays_one() -> None:
+    result = CheckResult("RightsGiven", Level.FAIL, "", "have an administrator add the right")
+    assert for_founders(result, {}) == result
+
+
+@pytest.mark.parametrize(
+    ("age_s", "peer_ahead_s", "warning"), [(1700, 0, ""), (-30, 0, ""), (-31, 0, "31 s ahead"), (1, 298, "298 s ahead")]
+)
+async def test_the_clock_has_the_chains_tolerance(directory: Path, age_s: int, peer_ahead_s: int, warning: str) -> None:
+    files = ChainFiles(directory)
+    replace_file(files.genesis, GENESIS.to_bytes())
+    replace_file(files.verdict(GENESIS), msgspec.json.encode(ChainVerdict("", peer_ahead_s=peer_ahead_s)))
+    clock = (await chain(directory, FakeRpc(age_s)))["clock"]
+    assert (clock.level, warning in clock.message) == (Level.WARN if warning else Level.OK, True)
