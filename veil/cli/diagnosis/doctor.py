@@ -16,7 +16,7 @@ import click
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.output import columns, dump
-from veil.errors import Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
+from veil.errors import ConfigInvalid, Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
 from veil.model.manifest.values.standstill import standstill_condition
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ def _ask_node(
     try:
         with BlockingClient(unix_config(directory / "api.sock") if directory else connection.config()) as client:
             facts = read_facts(client)
-            results = [*earlier, *_through_api(client, facts)]
+            results = [*earlier, *_through_api(client, facts), *_after_an_update(facts, directory)]
     except VeilError as error:
         todo = error.hint
         if "`veil dev " in todo:  # the client's advice is for a first try, and an operator has a node already
@@ -170,6 +170,16 @@ def _through_api(client: "BlockingClient", facts: "ClusterFacts") -> Iterator[Ch
     yield from node_checks.of_next_epoch(epochs, facts.nodes)
     for checks in (lending_checks, sealing_checks, home_checks, workload_checks):
         yield from checks.findings(client)
+
+
+def _after_an_update(facts: "ClusterFacts", directory: Path | None) -> Iterator[CheckResult]:
+    from veil.base.settings.loading import load_settings
+    from veil.cli.diagnosis import update_checks
+
+    settings = None
+    with suppress(ConfigInvalid):  # the check `settings` reports it
+        settings = load_settings(directory) if directory else None
+    return update_checks.findings(facts, settings)
 
 
 def _table(results: list[CheckResult]) -> Iterator[str]:

@@ -9,7 +9,7 @@ from veil.base.types import Obj
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.node.founding.report import awaited_founders
 
-_VOTED_ON = ("KeysRenewed", "LimitsKept", "SealedByDefault", "WorkAtHome", "registry")
+_VOTED_ON = ("KeysRenewed", "LimitsKept", "SealedByDefault", "WorkAtHome", "registry", "update")
 """These checks name a role of the registry. Others can name the administrator of a Kubernetes cluster, who stays one."""
 
 _ROLE = re.compile(r"an administrator|the administrators|a holder of KEY_ADMIN|a proposer")

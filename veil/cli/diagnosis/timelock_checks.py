@@ -63,6 +63,9 @@ async def _check_governance(chain: RegistryChain, near_block: int) -> AsyncItera
         yield CheckResult("registry", Level.WARN, problem, f"a proposer runs `veil registry set-delay {safe_delay_s(*periods)}`")
     if not await chain.asks_consent():
         yield CheckResult("registry", Level.WARN, HOLDS_LEAVERS, "a proposer runs `veil registry upgrade`")
+    elif release := await upgrades.earlier_release(chain):
+        todo = "a proposer runs `veil registry upgrade` (docs/how-to/upgrade.md#4-upgrade-the-registry)"
+        yield CheckResult("registry", Level.WARN, f"the registry has the code of release {release}", todo)
     for contract in await superseded(chain, governing):
         yield CheckResult("registry", Level.WARN, contract.message, contract.todo)
     policy = await chain.get_policy()

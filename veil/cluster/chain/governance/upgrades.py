@@ -118,7 +118,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         ),
         governor=governor.address if governor is not None else None,
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
-        earlier_release=EARLIER_REGISTRIES.get(await fingerprint(chain.endpoints, code, extension), ""),
+        earlier_release=await earlier_release(chain),
         council=council,
         has_stakes=bool(terms.min_stake_wei or balance_wei),
     )
@@ -129,6 +129,12 @@ async def implementation(chain: RegistryChain) -> Address:
     web3 = await web3_of(chain.endpoints)
     word = await web3.eth.get_storage_at(to_checksum_address(chain.registry), int(IMPLEMENTATION_SLOT, 16))
     return Address(to_checksum_address(word[-20:].rjust(20, b"\0")))
+
+
+async def earlier_release(chain: RegistryChain) -> str:
+    """Returns the earlier release whose code the registry runs; empty for any other code."""
+    extension = Address(await chain.read("extension"))
+    return EARLIER_REGISTRIES.get(await fingerprint(chain.endpoints, await implementation(chain), extension), "")
 
 
 async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
