@@ -83,7 +83,7 @@ def _founded_here(connection: NodeConnection) -> Path | None:
 
     if connection.path != DEFAULT_PATH.expanduser() or os.path.exists(connection.path):
         return None
-    from veil.cli.diagnosis.founding_checks import usual_directory
+    from veil.cli.diagnosis.founded.checks import usual_directory
 
     return usual_directory()
 
@@ -93,7 +93,7 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
 
     if directory is None:
         return _ask_node(connection, None, [], is_founded=False)
-    from veil.cli.diagnosis import founding_checks
+    from veil.cli.diagnosis.founded import checks as founding_checks
     from veil.node.founding.answers import read_answers
 
     try:
@@ -130,7 +130,7 @@ def _ask_node(
         failure = CheckResult("api", Level.FAIL, error.message, todo, isinstance(error, Untrusted), "", type(error).__name__)
         results = [*earlier, failure]
     if is_founded or facts.is_founded:
-        from veil.cli.diagnosis.founder_advice import for_founders
+        from veil.cli.diagnosis.founded.advice import for_founders
 
         results = [for_founders(result, facts.overview) for result in results]
     return results, facts

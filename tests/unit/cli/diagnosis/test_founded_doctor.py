@@ -15,7 +15,7 @@ from tests.unit.cli.invocation import Veil
 from tests.unit.cluster.members_chain.test_application import GENESIS
 from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
-from veil.cli.diagnosis.founder_advice import for_founders
+from veil.cli.diagnosis.founded.advice import for_founders
 from veil.cli.diagnosis.node_checks import findings
 from veil.cli.registry import administration
 from veil.client.command_line.check_results import CheckResult, Level
