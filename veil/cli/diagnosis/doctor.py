@@ -16,7 +16,7 @@ import click
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.output import columns, dump
-from veil.errors import ConfigInvalid, Forbidden, NodeUnavailable, NotFound, Untrusted, VeilError
+from veil.errors import ConfigInvalid, Forbidden, NodeUnavailable, NotFound, StorageUnavailable, Untrusted, VeilError
 from veil.model.manifest.values.standstill import standstill_condition
 
 if TYPE_CHECKING:
@@ -61,10 +61,11 @@ def doctor(connection: NodeConnection, directory: Path | None, output: str, repo
         click.echo("\n".join(_table(results)))
     if report_file is not None:
         from veil.cli.diagnosis.support_report import support_report
-        from veil.cli.founding.running import file_errors
 
-        with file_errors():
+        try:
             report_file.expanduser().write_text(dump(support_report(results, facts, directory), "json") + "\n")
+        except OSError as error:
+            raise StorageUnavailable(f"{report_file}: {error.strerror}", hint="give --report another file") from error
         click.echo(f"wrote {report_file}: it has no names, addresses, messages or keys", err=True)
     raise click.exceptions.Exit(exit_code(results))
 

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 
 from veil.base.settings.node import NodeSettings
 from veil.cli.diagnosis.cluster_facts import ClusterFacts
-from veil.cli.registry.least_version import older_members
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.model.wire.compatibility import OLDEST_PEER, release_of, version_text
 from veil.model.wire.policy import NEW_CLUSTER
@@ -51,13 +50,21 @@ def _of_settings(settings: NodeSettings, *, is_founded: bool) -> Iterator[CheckR
 
 
 def _how_to_raise(facts: ClusterFacts) -> str:
-    if older := older_members(facts.nodes, NEW_CLUSTER.least_version):
+    if older := sorted(_older_members(facts)):
         return f"first update and start {', '.join(older)}"
     raising = f"have the administrators run `veil policy set --least-version {_TARGET}` ({_GUIDE})"
     if not facts.overview.get("chain"):
         return raising
     witnesses = ", ".join(facts.overview["witnesses"])
     return f"check that veil-chain is updated on every machine{f', also on {witnesses}' if witnesses else ''}; then {raising}"
+
+
+def _older_members(facts: ClusterFacts) -> Iterator[str]:
+    for node in facts.nodes:
+        status = node.get("status") or {}
+        version = status.get("version", "")
+        if status.get("phase") in ("Active", "Cordoned") and release_of(version) < NEW_CLUSTER.least_version:
+            yield f"{node['metadata']['name']} ({version or 'not known'})"
 
 
 def _step(message: str, todo: str) -> CheckResult:

@@ -17,13 +17,12 @@ from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
 from veil.cli.diagnosis.founded.advice import for_founders
 from veil.cli.diagnosis.node_checks import findings
-from veil.cli.registry import administration
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.status import ChainStatus
 from veil.cluster.members_chain.watch.verdict import ChainVerdict
-from veil.node.founding import report
+from veil.node.founding import report, units
 from veil.node.founding.answers import OperatorAnswers, write_answers
 
 __all__ = ["directory"]
@@ -43,7 +42,7 @@ def usual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, veil: Veil) -> Path:
     monkeypatch.delenv("VEIL_KUBECONFIG")
     monkeypatch.delenv("VEIL_DIR", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr(administration, "USUAL_DIRECTORY", tmp_path / "usual")
+    monkeypatch.setattr(units, "DEFAULT_DIRECTORY", tmp_path / "usual")
     return tmp_path / "usual"
 
 

@@ -5,11 +5,10 @@ import os
 from pathlib import Path
 
 from veil.cli.diagnosis import block_checks
-from veil.cli.registry import administration
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.errors import VeilError
-from veil.node.founding import reception
+from veil.node.founding import reception, units
 from veil.node.founding.answers import FILE, OperatorAnswers
 from veil.node.founding.report import add_chain, empty_report
 
@@ -18,7 +17,7 @@ START_CHAIN = "see `systemctl status veil-chain`, and `veil chain status`"
 
 def usual_directory() -> Path | None:
     """Returns the usual directory if a founding command has begun there, and this user may read it."""
-    return administration.USUAL_DIRECTORY if os.access(administration.USUAL_DIRECTORY / FILE, os.R_OK) else None
+    return units.DEFAULT_DIRECTORY if os.access(units.DEFAULT_DIRECTORY / FILE, os.R_OK) else None
 
 
 def is_witness(answers: OperatorAnswers) -> bool:
