@@ -7,6 +7,7 @@ import click
 
 from veil.base.output.printable import printable
 from veil.base.types import ObjectMeta, metadata_of
+from veil.cli.account_names import named_lines
 from veil.cli.completion_words import objects
 from veil.client.command_line.connection import NodeConnection, is_bare_name, names_of, namespace_option
 from veil.client.command_line.examples import examples
@@ -44,7 +45,9 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
             names = [name] if name else [item["metadata"]["name"] for item in client.list(resource, where)["items"]]
             live_objects += [(resource, client.get(resource, object_name, where)) for object_name in names]
         for index, (resource, obj) in enumerate(live_objects):
-            click.echo("\n" * bool(index) + "\n".join(_description_lines(client, resource, obj)))
+            lines = _description_lines(client, resource, obj)
+            # Other kinds have users' own values, which stay as they are; a Node has its organisation's name.
+            click.echo("\n" * bool(index) + (named_lines(client, lines) if obj["kind"] == "Namespace" else "\n".join(lines)))
 
 
 def _description_lines(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
