@@ -7,7 +7,7 @@ from typing import Protocol
 from veil.base.types import Address, NamespaceId, Obj, ObjectId, PeerId
 from veil.model.store.groups import GroupOf, Groups
 from veil.model.store.name_reuse import NamespaceLife
-from veil.model.store.rows import EpochRow, NodeRow, NodeRows, ObjectRow, OrganisationRow
+from veil.model.store.rows import EpochRow, ImagesRow, NodeRow, NodeRows, ObjectRow, OrganisationRow
 from veil.model.wire.objects import Envelope
 
 
@@ -47,5 +47,7 @@ class ProjectionReader(Protocol):
     def council(self) -> Address | None: ...
 
     def active_epoch(self) -> EpochRow | None: ...
+
+    def images(self) -> ImagesRow | None: ...
 
     def policy(self) -> bytes: ...

@@ -5,6 +5,7 @@ Nothing proves these logs. The registry's own are read ahead and checked (:mod:`
 
 import math
 from collections.abc import AsyncIterator
+from typing import Any
 
 from veil.base.types import Address
 from veil.cluster.chain.endpoints import refusals
@@ -30,6 +31,23 @@ class PlainLogs:
     async def newest_block(self) -> int:
         """Returns the number of the chain's newest block."""
         return int(await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
+
+    async def first_block_within(self, span_s: int, first: int, last: int) -> int:
+        """Returns the oldest of the blocks ``first`` to ``last`` that is at most ``span_s`` older than the last."""
+        since_s = await self._time_s(last) - span_s
+        if await self._time_s(first) >= since_s:
+            return first
+        while first < last:
+            middle = (first + last) // 2
+            if await self._time_s(middle) < since_s:
+                first = middle + 1
+            else:
+                last = middle
+        return first
+
+    async def _time_s(self, block: int) -> int:
+        header = await reach(self._endpoints, lambda rpc: rpc.call(dict[str, Any], "eth_getBlockByNumber", hex(block), False))
+        return int(header["timestamp"], 16)
 
     async def between(self, first: int, last: int) -> list[RawLog]:
         """Returns the logs of the blocks ``first`` to ``last``, oldest first."""

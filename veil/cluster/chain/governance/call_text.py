@@ -2,9 +2,11 @@
 
 import functools
 import re
+from dataclasses import dataclass
 from typing import Any
 
 from eth_abi.abi import decode as abi_decode
+from eth_abi.abi import encode as abi_encode
 from eth_abi.exceptions import DecodingError
 from eth_hash.auto import keccak
 from eth_utils.abi import collapse_if_tuple
@@ -19,6 +21,7 @@ from veil.cluster.chain.organisation_names import name_in
 from veil.cluster.chain.ports import NODE_STATUSES
 from veil.cluster.chain.records import role_id
 from veil.cluster.chain.reverts import ROLES
+from veil.errors import Untrusted
 
 TEXT_MAX = 96
 """How many characters of one value a description shows. What is signed is the call's data, not the description."""
@@ -36,7 +39,34 @@ _EFFECTS = {
     "updateDelay": "changes that are scheduled afterwards wait {newDelay} s",
 }
 
+_Function = tuple[str, list[dict[str, Any]]]
+"""A function's name, and its inputs as the ABI has them."""
+
 _ROLES = {role_id(name): name for name in (*ROLES, *timelock.ROLES)}
+
+
+@dataclass(frozen=True, slots=True)
+class DecodedCall:
+    """Holds a function's name, and its arguments by name: as values, and as text."""
+
+    name: str
+    values: dict[str, Any]
+    texts: dict[str, str]
+
+
+def decode_exactly(data: bytes, contract: str) -> DecodedCall:
+    """Returns the call of ``contract`` that has exactly these bytes. Raises Untrusted, also for bytes that a decoder skips."""
+    if data[:4] not in _functions_of(contract):
+        raise Untrusted(f"0x{data[:4].hex()} is no function that this release knows")
+    name, inputs = _functions_of(contract)[data[:4]]
+    types = [collapse_if_tuple(part) for part in inputs]
+    decoded_name, texts = _decode_call(data, (name, inputs))
+    if not decoded_name:
+        raise Untrusted(f"the arguments of {name} cannot be decoded")
+    values = abi_decode(types, data[4:])
+    if abi_encode(types, values) != data[4:]:
+        raise Untrusted(f"the call of {name} has bytes that are none of its arguments")
+    return DecodedCall(name, {part["name"].strip("_"): value for part, value in zip(inputs, values, strict=True)}, texts)
 
 
 def effect(data: bytes) -> str:
@@ -58,12 +88,12 @@ def described(data: bytes) -> str:
     return f"{name}({', '.join(f'{argument}: {text}' for argument, text in arguments.items())})"
 
 
-def _decode_call(data: bytes) -> tuple[str, dict[str, str]]:
+def _decode_call(data: bytes, function: _Function | None = None) -> tuple[str, dict[str, str]]:
     """Returns the function's name, and its arguments as text.
 
     The name is empty for an unknown or malformed call: any account can write such bytes.
     """
-    name, inputs = _functions().get(data[:4], ("", []))
+    name, inputs = function or _functions().get(data[:4], ("", []))
     try:
         values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
         return name, {part["name"].strip("_"): _value_text(value, part) for value, part in zip(values, inputs, strict=True)}
@@ -135,11 +165,18 @@ def _signatures() -> list[tuple[str, list[str]]]:
 
 
 @functools.cache
-def _functions() -> dict[bytes, tuple[str, list[dict[str, Any]]]]:
-    """Maps each selector to name and inputs, for the registry and the contracts that govern it."""
+def _functions() -> dict[bytes, _Function]:
+    """Maps each selector to its function, for the registry and the contracts that govern it."""
+    by_selector: dict[bytes, _Function] = {}
+    for contract in ("VeilCouncil", "VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry"):
+        by_selector |= _functions_of(contract)
+    return by_selector
+
+
+@functools.cache
+def _functions_of(contract: str) -> dict[bytes, _Function]:
     by_selector = {}
-    contracts = ("VeilCouncil", "VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
-    for item in (item for contract in contracts for item in artifacts.load(contract).abi):
+    for item in artifacts.load(contract).abi:
         if item["type"] == "function":
             types = ",".join(collapse_if_tuple(part) for part in item["inputs"])
             by_selector[bytes(keccak(f"{item['name']}({types})".encode())[:4])] = (item["name"], item["inputs"])

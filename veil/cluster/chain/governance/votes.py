@@ -104,6 +104,12 @@ async def proposals(chain: RegistryChain, near_block: int) -> list[tuple[Proposa
     ]
 
 
+async def voters_contract(chain: RegistryChain, near_block: int) -> Address:
+    """Returns the address of the contract that says which accounts have a vote."""
+    governor, _ = await _governor(chain, near_block)
+    return (await governor.votes()).address
+
+
 async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) -> dict[str, int]:
     """Casts a vote, and returns the tally with it. Raises NotFound, Conflict, Forbidden."""
     governor, _ = await _governor(chain, near_block)

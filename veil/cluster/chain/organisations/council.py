@@ -1,7 +1,7 @@
 """Talks to the council of a founded cluster: invitations, approvals, and votes for calls."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from eth_abi.abi import decode as abi_decode
@@ -12,6 +12,7 @@ from eth_utils.address import to_checksum_address
 from veil.base.types import Address, Digest
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.contract import Contract
+from veil.cluster.chain.events.logs import RawLog
 from veil.cluster.chain.events.plain_logs import PlainLogs
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.organisation_names import name_in, name_word
@@ -21,7 +22,7 @@ from veil.cluster.chain.queries import estimate_gas
 from veil.cluster.chain.records import InvitationStatus
 from veil.cluster.chain.reverts import BareRevert
 from veil.cluster.chain.transactions.receipts import SentReceipt
-from veil.errors import Conflict, NotFound
+from veil.errors import Conflict, NotFound, Untrusted
 from veil.model.store.rows import OrganisationRow
 
 COUNTING_GAS = 900_000
@@ -30,7 +31,11 @@ COUNTING_GAS = 900_000
 ADMISSION_GAS = 1_200_000
 """How much gas the admission of a joiner needs at most."""
 
+VOTE_S = 7 * 24 * 3600
+"""How long the contract counts a vote."""
+
 _GAS_PER_BYTE = 50
+_CALL_MADE = bytes(keccak(b"CallMade(bytes32,uint256)"))
 _INVITATION_CHANGED = bytes(keccak(b"InvitationChanged(address,address,uint8)"))
 _VOTED = bytes(keccak(b"Voted(bytes32,address,address,bytes)"))
 
@@ -65,11 +70,23 @@ class CallVotes:
     round: int
     made: SentReceipt | None = None
     """The receipt of the vote, if the call was made with it. The votes are then used up."""
+    proposer: Address | None = field(default=None, compare=False)
+    """The organisation whose vote came first of those that count. Only :meth:`Council.tallies` finds it."""
 
 
 def call_id(call: ContractCall) -> bytes:
     """Returns the name under which the council counts the votes for ``call``."""
     return bytes(keccak(abi_encode(["address", "bytes"], [call.to, call.data])))
+
+
+def vote_id(call: ContractCall) -> str:
+    """Returns the ID by which people name the vote for ``call``."""
+    return call_id(call)[:8].hex()
+
+
+def _voted_call(log: RawLog) -> ContractCall:
+    to, data = abi_decode(["address", "bytes"], log.data)
+    return ContractCall(Address(to_checksum_address(to)), data)
 
 
 async def council_of(chain: RegistryChain) -> "Council | None":
@@ -190,10 +207,38 @@ class Council:
     async def tallies(self) -> list[CallVotes]:
         """Returns the calls that have votes now, oldest first."""
         reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
-        vote_logs = await reader.between(self._chain.deploy_block, await reader.newest_block())
-        calls = dict.fromkeys(abi_decode(["address", "bytes"], log.data) for log in vote_logs)
-        tallies = [await self.tally(ContractCall(Address(to_checksum_address(to)), data)) for to, data in calls]
-        return [tally for tally in tallies if tally.votes]
+        newest = await reader.newest_block()
+        first = await reader.first_block_within(VOTE_S, self._chain.deploy_block, newest)
+        made = await PlainLogs(self._chain.endpoints, self.address, _CALL_MADE).between(first, newest)
+        made_in = {log.topics[1]: log.block for log in made}
+        voters: dict[ContractCall, list[Address]] = {}
+        for log in await reader.between(first, newest):
+            in_order = voters.setdefault(_voted_call(log), [])
+            if log.block > made_in.get(log.topics[1], -1):
+                in_order.append(Address(to_checksum_address(log.topics[2][12:])))
+        tallies = []
+        for call, in_order in voters.items():
+            tally = await self.tally(call)
+            if tally.votes:
+                tallies.append(
+                    replace(tally, proposer=next(voter for voter in (*in_order, *tally.votes) if voter in tally.votes))
+                )
+        return tallies
+
+    async def waiting(self, wanted_id: str) -> CallVotes:
+        """Returns the call with this ID that waits for votes. Raises NotFound, and Untrusted if two calls ever had the ID.
+
+        An ID is short enough for a member to compute two such calls. It could show one, and then put the other in its place.
+        """
+        tally = next((tally for tally in await self.tallies() if vote_id(tally.call) == wanted_id), None)
+        if tally is None:
+            raise NotFound(f"no call with the id {wanted_id} waits for votes", hint="see `veil organisation votes`")
+        reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
+        for call in map(_voted_call, await reader.between(self._chain.deploy_block, await reader.newest_block())):
+            if call != tally.call and vote_id(call) == wanted_id:
+                hint = "approve neither: this does not happen by chance. Tell the other members"
+                raise Untrusted(f"two different calls have had the id {wanted_id}", hint=hint)
+        return tally
 
     async def estimate(self, sender: Address, call: ContractCall) -> int:
         """Returns the gas that ``sender`` would need for ``call``. Raises the call's error."""
