@@ -7,10 +7,13 @@ from pathlib import Path
 import pytest
 from eth_account import Account
 
+from tests.integration.chain.organisations.founded import founded_on
+from tests.integration.cli.members import Members
 from tests.integration.cli.registry_place import DELAY_S, Place
 from veil.base.identity import Identity, peer_id_text
 from veil.base.settings.loading import write_settings
 from veil.cluster.chain.devchain import DevChain
+from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.chain.transactions.signer import LocalSigner
 
 
@@ -40,3 +43,14 @@ async def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.
     write_settings(found.home, settings | {"VEIL_CONTRACT_BLOCK": str(deployed["block"])})
     yield found
     await chain.stop()
+
+
+@pytest.fixture
+async def members(place: Place) -> AsyncIterator[Members]:
+    async with founded_on(place.chain) as founded:
+        await founded.join("beta", "alpha")
+        await founded.join("gamma", "alpha", "beta")
+        await founded.join("second", "alpha", kind=JoinKind.NODE)
+        where = {"VEIL_CONTRACT_ADDRESS": founded.deployment.registry, "VEIL_CONTRACT_BLOCK": str(founded.deployment.block)}
+        write_settings(place.home, {"VEIL_NODE_NAME": "node-1", "VEIL_CHAIN_RPC": place.chain.rpc_url, **where})
+        yield Members(place, founded)

@@ -1,57 +1,22 @@
 """`veil organisation`, and administrative commands as votes, on anvil."""
 
-from collections.abc import AsyncIterator
-from dataclasses import dataclass
-from typing import Any
-
 import pytest
 
-from tests.integration.chain.organisations.founded import Founded, founded_on
+from tests.integration.cli.members import Members
 from tests.integration.cli.registry_place import Place, make
 from veil.base.identity import peer_id_text
-from veil.base.settings.loading import write_settings
 from veil.cli.diagnosis.timelock_checks import _findings
-from veil.cluster.chain.organisations.requests import JoinKind
 
 pytestmark = pytest.mark.chain
-
-
-@dataclass
-class Members:
-    """alpha, beta and gamma; the machine `second` is alpha's too."""
-
-    place: Place
-    founded: Founded
-
-    def key(self, name: str) -> tuple[str, ...]:
-        if not (path := self.place.root / name).exists():
-            self.founded[name].signer.save(path)
-        return ("--keystore", str(path))
-
-    async def run(self, name: str, line: str) -> Any:
-        return await self.place.node(*line.split(), *self.key(name))
-
-    async def listed(self) -> dict[str, Any]:
-        return {one["name"]: one for one in await self.place.node("organisation", "list")}
-
-
-@pytest.fixture
-async def members(place: Place) -> AsyncIterator[Members]:
-    async with founded_on(place.chain) as founded:
-        await founded.join("beta", "alpha")
-        await founded.join("gamma", "alpha", "beta")
-        await founded.join("second", "alpha", kind=JoinKind.NODE)
-        where = {"VEIL_CONTRACT_ADDRESS": founded.deployment.registry, "VEIL_CONTRACT_BLOCK": str(founded.deployment.block)}
-        write_settings(place.home, {"VEIL_NODE_NAME": "node-1", "VEIL_CHAIN_RPC": place.chain.rpc_url, **where})
-        yield Members(place, founded)
 
 
 async def test_administrative_commands_are_votes(members: Members) -> None:
     place, chain, command = members.place, members.founded["alpha"].chain, ("policy", "down-signers", "3")
     code, out, _ = await place.veil(*command, *members.key("alpha"), "--dir", str(place.home))
-    assert (code, out) == (0, "1 of 2 votes for setDownSigners(count: 3)\n")
+    assert (code, out) == (0, "1 of 2 votes for:\n  marking a node down takes 3 organisations (today: 2)\n")
     await place.refused(1, "casts no organisation's vote", *command, *members.key("second"))
     (waiting,) = await members.run("beta", "organisation votes")
+    assert (waiting.pop("proposer"), waiting["call"]) == ("alpha", "setDownSigners(count: 3)")
     assert await members.run("alpha", f"organisation votes --withdraw {waiting['id']}") == []
     assert await members.run("beta", " ".join(command)) == waiting | {"state": "Voted", "votes": ["beta"]}
     assert await chain.down_signers() == 2

@@ -35,7 +35,7 @@ def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
         ("restart pod/wbe -n shop", "there is no instance wbe in namespace shop"),
         ("logs web", "hint: that name exists in namespace shop; `veil get"),
         ("get deployment web", "hint: that name exists in namespace shop; `veil get"),
-        ("namespace rights grant shop node-2 view --dir none", "has each node's as `operator`"),
+        ("namespace rights grant shop 0x12 view --dir none", "has each node's as `operator`"),
         ("status --dir none", "`veil dev status`"),
         ("why --reason NoNodeFit", "hint: did you mean NoNodeFits?"),
         ("get deploymnets", "hint: did you mean deployments?"),

@@ -89,7 +89,13 @@ GOVERNANCE = {
 }
 """What the timelock's side of the registry answers: the one part that the registry in memory does not have."""
 
-VOTING = {"propose": PROPOSED, "proposals": [(PROPOSED, "Active", VOTES)], "vote": VOTES, "schedule": SCHEDULED}
+VOTING = {
+    "voters_contract": SOMEBODY,
+    "propose": PROPOSED,
+    "proposals": [(PROPOSED, "Active", VOTES)],
+    "vote": VOTES,
+    "schedule": SCHEDULED,
+}
 """And the organisations' votes on what it does."""
 
 

@@ -17,6 +17,7 @@ from veil.base.identity import peer_id_text
 from veil.base.settings.loading import write_settings
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.organisations.council import CallVotes
+from veil.cluster.chain.organisations.vote_words import VoteWords
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.status import ChainStatus, ValidatorStatus
 from veil.model.store.rows import NodeRow, OrganisationRow
@@ -38,6 +39,7 @@ COMMANDS = (
     ("chain status", ""),
     ("organisation list", ""),
     ("organisation votes", ""),
+    ("organisation votes", "--approve 0123456789abcdef"),
     ("organisation expel", "clinic"),
     ("organisation leave", "clinic"),
     ("organisation rename", "clinic hospital"),
@@ -73,6 +75,7 @@ def _fixed_records() -> Iterator[None]:
     council.invitations.return_value = [invitation]
     council.organisations.return_value = [CLINIC]
     council.tallies.return_value = [CallVotes(call=ContractCall(SOMEBODY, b"call"), votes=(SOMEBODY,), needed=2, round=0)]
+    council.vote.return_value = council.tallies.return_value[0]
     projection = Mock(policy=bytes, organisations=lambda: [CLINIC, WITNESS], members=lambda: {SEAT.peer: SEAT})
     chain, status = AsyncMock(encode=Mock()), _chain_status()
     client = MagicMock()
@@ -88,7 +91,7 @@ def _fixed_records() -> Iterator[None]:
         "cli.founding.invite._invite": AsyncMock(return_value=LINE),
         "cli.founding.invite._revoke": AsyncMock(),
         "cli.founding.approve._approve": AsyncMock(return_value=invitation_fields(invitation)),
-        "cli.registry.organisation.registry": _opening(chain),
+        "cluster.chain.organisations.vote_words.VoteReader.words": AsyncMock(return_value=VoteWords(["a"], ["b"], [])),
         "cli.registry.organisation.registry_read": _opening((chain, projection)),
         "node.founding.report.chain_status": AsyncMock(return_value=status),
         "cluster.members_chain.status.chain_status": AsyncMock(return_value=status),

@@ -26,11 +26,13 @@ from veil.node.founding.report import (
     add_keys,
     add_members,
     add_survival,
+    add_votes,
     advice_for,
     awaited_founders,
     empty_report,
 )
 from veil.node.founding.survival import TWO_ORGANISATIONS
+from veil.node.founding.votes import vote_reader
 
 NEEDED = ("ChainSynced", "Registered", "Funded", "RuntimeReady", "JournalWritable")
 OF_KEYS = ("KeysReady", "KeysRenewed", "FheReady")
@@ -65,6 +67,8 @@ async def _add_members(directory: Path, report: Obj) -> None:
         add_members(report, projection)
         if (council := await council_of(chain)) is not None:
             add_invitations(report, projection, await council.invitations())
+            if not reads_through_seats(directory):  # a small member has no vote
+                await add_votes(report, vote_reader(chain, projection, directory), await council.tallies())
 
 
 async def _add_keys(directory: Path, report: Obj) -> None:

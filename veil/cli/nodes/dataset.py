@@ -1,6 +1,6 @@
 """Implements `veil dataset`, which approves what may run on a node's datasets, and shows what has run.
 
-It works on the node's files alone.
+It works on the node's files. Only the names of organisations come from the registry, or from the running node.
 """
 
 import getpass
@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.cli.account_names import named_lines
+from veil.cli.accounts import is_name, organisation_called
 from veil.cli.registry.administration import directory_option
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import dump, print_warning
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     from veil.host.datasets.site import DatasetFiles
 
 _DIGEST = re.compile(r"(?:[^@\s]+@)?(sha256:[0-9a-f]{64})")
+_ID = re.compile(r"[0-9a-f]{32}")
 _ACCOUNT = re.compile(r"0x[0-9a-fA-F]{40}")
 
 _json_option = click.option("-o", "--output", type=click.Choice(["json"]), help="print JSON")
@@ -51,6 +54,7 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     links.
     """
     from veil.base.settings.loading import load_settings
+    from veil.client.blocking import BlockingClient, unix_config
     from veil.features.overview.datasets import site_listing
     from veil.host.datasets.listing import listing_lines
 
@@ -59,7 +63,8 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     if output:
         click.echo(dump({"datasets": listings}, output))
     elif listings:
-        click.echo("\n\n".join("\n".join(listing_lines(listing)) for listing in listings))
+        with BlockingClient(unix_config(directory / "api.sock")) as client:
+            click.echo(named_lines(client, ["\n\n".join("\n".join(listing_lines(listing)) for listing in listings)]))
     else:
         click.echo(f"this node has no datasets: name them in {files.rules}", err=True)
 
@@ -68,7 +73,7 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
 @click.argument("name")
 @click.argument("image", required=False)
 @click.option("--request", metavar="ID", help="approve exactly what `veil dataset list` shows under this id")
-@click.option("--owner", metavar="ACCOUNT", help="approve the namespaces of this account")
+@click.option("--owner", metavar="ACCOUNT", help="approve the namespaces of this account or organisation")
 @_note_option
 @_json_option
 @directory_option
@@ -85,6 +90,8 @@ def approve(
 
     if [image, request, owner].count(None) != 2:
         raise ConfigInvalid("name one of IMAGE, --request and --owner", hint="`veil dataset list` shows what waits")
+    if owner is not None and is_name(owner):
+        owner = organisation_called(owner, directory).owner
     with _files(directory) as files:
         terms = files.terms_of(name)
         program = DatasetProgram(image="") if owner is not None else _program(files, name, image, request)
@@ -111,13 +118,19 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
     from veil.host.datasets.listing import approval_fields
 
     what = what.rpartition("@")[2].lower()
+    subjects = {what}
+    if is_name(what) and not _ID.fullmatch(what):
+        accounts = organisation_called(what, directory)
+        subjects = set(map(str.lower, (*accounts.all, accounts.owner)))
     with _files(directory) as files:
-        removed = files.approvals.withdraw(name, what, by=_user(), at_s=time.time(), note=note)
+        removed = []
+        for subject in sorted(subjects):
+            removed += files.approvals.withdraw(name, subject, by=_user(), at_s=time.time(), note=note)
         if removed and not output:
             click.echo(f"dataset/{name}: {len(removed)} approval{'s' * (len(removed) > 1)} withdrawn")
         terms = files.read().get(name)
     if terms is not None:  # the file of rules can approve images and owners too, and this command does not edit it
-        withdrawn = {what} | {entry.program.digest for entry in removed}
+        withdrawn = subjects | {entry.program.digest for entry in removed}
         still_approved = terms.dataset.images | terms.dataset.owners
         if withdrawn & still_approved:
             raise ConfigInvalid(f"{files.rules} still approves it", hint="remove it there")
@@ -184,7 +197,7 @@ def _account(files: "DatasetFiles", terms: "DatasetTerms", owner: str) -> str:
     from veil.model.wire.datasets import APPROVED_OWNERS_MAX
 
     if not _ACCOUNT.fullmatch(owner):
-        raise ConfigInvalid(f"{owner} is not an account", hint="write 0x and 40 hexadecimal digits")
+        raise ConfigInvalid(f"{owner} is not an account", hint="write an organisation's name, or 0x and 40 hexadecimal digits")
     if not terms.serves([owner]) and sum(len(other.dataset.owners) for other in files.read().values()) >= APPROVED_OWNERS_MAX:
         raise LimitExceeded(f"the datasets have APPROVED_OWNERS_MAX={APPROVED_OWNERS_MAX} owners", hint="withdraw one first")
     return owner.lower()

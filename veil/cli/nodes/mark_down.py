@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.accounts import SIGNATURE
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -19,7 +20,7 @@ from veil.cli.registry.administration import (
     prints_call,
     registry_read,
 )
-from veil.cli.registry.values import PEER, SIGNATURE
+from veil.cli.registry.values import PEER
 
 if TYPE_CHECKING:
     from veil.base.types import Address, PeerId

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.accounts import ACCOUNT
 from veil.cli.founding.backup import backup
 from veil.cli.founding.reset import reset
 from veil.cli.founding.restore import restore
@@ -30,7 +31,7 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.key import node_key
 from veil.cli.registry.registration import own_peer, registered, show
-from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
+from veil.cli.registry.values import CONTENT, ETHER, PEER, ether
 from veil.client.command_line.connection import parse_duration
 from veil.client.command_line.groups import CommandGroup
 
@@ -381,7 +382,7 @@ def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Pa
 
 
 @node.command(short_help="collect what the registry owes you")
-@click.option("--to", type=ADDRESS, help="the account to pay (default: the signing one)")
+@click.option("--to", type=ACCOUNT, help="the account to pay (default: the signing one)")
 @allow_unused_option
 @output_option
 @keystore_option

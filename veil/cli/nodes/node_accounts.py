@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.accounts import ACCOUNT
 from veil.cli.registry.administration import (
     allow_unused_option,
     check_used,
@@ -18,7 +19,7 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.offers import accept_option, announce, check_accept_with
 from veil.cli.registry.registration import own_peer, registered, show
-from veil.cli.registry.values import ADDRESS, PEER
+from veil.cli.registry.values import PEER
 
 if TYPE_CHECKING:
     from veil.base.types import Address, PeerId
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 
 
 @click.command(short_help="choose the account that gets the stake back")
-@click.argument("account", type=ADDRESS, required=False)
+@click.argument("account", type=ACCOUNT, required=False)
 @click.option("--peer", type=PEER, help="the node's peer ID (default: the node in --dir)")
 @allow_unused_option
 @output_option
@@ -56,7 +57,7 @@ def set_payee(
 
 
 @click.command(short_help="hand a node to another account")
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @accept_option
 @allow_unused_option
 @output_option
@@ -122,7 +123,7 @@ async def _hand_over(account: "Address", keystore: "Path | str | None", director
 
 @click.command(short_help="replace a squatter, as administrator")
 @click.argument("peer", type=PEER)
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @allow_unused_option
 @output_option
 @keystore_option

@@ -3,15 +3,16 @@
 import json
 import os
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from veil.base.output.account_names import with_names
 from veil.base.types import rfc3339
-from veil.cli.registry.values import ADDRESS
+from veil.cli.accounts import ACCOUNT, OPENED, names_in
 
 if TYPE_CHECKING:
     from veil.base.settings.node import NodeSettings
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from veil.cluster.chain.endpoints.failover import Endpoints
     from veil.cluster.chain.governance.timelock import Operation
     from veil.cluster.chain.organisations.council import CallVotes
+    from veil.cluster.chain.organisations.vote_words import VoteWords
     from veil.cluster.chain.transactions.signer import Signer
     from veil.model.store.projection import Projection
     from veil.model.store.rows import OrganisationRow
@@ -66,7 +68,10 @@ def _named_or_usual(context: click.Context, option: click.Parameter, directory: 
     return directory or USUAL_DIRECTORY
 
 
-directory_option = click.option("--dir", "directory", type=PATH, envvar="VEIL_DIR", callback=_named_or_usual, help=DIRECTORY_HELP)
+directory_option = click.option(
+    "--dir", "directory", type=PATH, envvar="VEIL_DIR", callback=_named_or_usual, is_eager=True, help=DIRECTORY_HELP
+)
+"""It is read first, because an organisation's name among the other values is looked up in that node's registry."""
 
 
 optional_directory_option = click.option(
@@ -74,6 +79,7 @@ optional_directory_option = click.option(
     "directory",
     type=PATH,
     envvar="VEIL_DIR",
+    is_eager=True,
     help="the node's directory (default: VEIL_DIR; else ask the kubeconfig's node)",
 )
 
@@ -95,7 +101,7 @@ def print_call_option(function: F) -> F:
         return lambda ctx, _param, value: ctx.meta.update({key: value})
 
     account = click.option(
-        "--from", type=ADDRESS, expose_value=False, callback=keep(CALL_FROM), help="with --print-call: the multisig's account"
+        "--from", type=ACCOUNT, expose_value=False, callback=keep(CALL_FROM), help="with --print-call: the multisig's account"
     )
     text = "print the call as JSON for Safe's Transaction Builder instead of sending it; needs no key"
     return click.option("--print-call", is_flag=True, expose_value=False, callback=keep(PRINT_CALL), help=text)(account(function))
@@ -156,11 +162,13 @@ def show_change(fields: dict[str, Any], output: str) -> None:
 
 
 def print_fields(fields: dict[str, Any]) -> None:
+    """Prints a field a line, with the names of organisations beside their accounts."""
+    names = names_in(" ".join(map(str, fields.values())))
     width = max(map(len, fields)) + 3
     for name, value in fields.items():
         lines = value if isinstance(value, list) else [value]
         for index, line in enumerate(lines or ["-"]):
-            click.echo(f"{'' if index else name + ':':<{width}}{line}")
+            click.echo(f"{'' if index else name + ':':<{width}}{with_names(str(line), names)}")
 
 
 def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> "Signer":
@@ -193,8 +201,10 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
     from veil.base.settings.loading import load_settings
 
     settings = load_settings(directory)
+    if context := click.get_current_context(silent=True):
+        context.meta[OPENED] = directory
     if prints_call() or not (keystore or _has_key(settings)):
-        async with _unsigned(settings) as unsigned, _voting(unsigned):
+        async with _unsigned(settings) as unsigned, _voting(unsigned, directory):
             yield unsigned
         return
     from veil.base.types import Address
@@ -204,7 +214,6 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
     configured = keystore or settings.operator_keystore
     signer = signer_of(configured, settings.passphrase_file, default=settings.directory / "operator.key")
-    context = click.get_current_context(silent=True)
     if context and context.meta.get(CALL_FROM) not in (None, signer.address):
         raise ConfigInvalid(
             f"--from needs --print-call: without it, {signer.address} would send the call",
@@ -215,41 +224,52 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
     chain.sender.ask_standstill = partial(standstill_at, settings.directory, chain.endpoints)
     try:
         await chain.start()
-        async with _voting(chain):
+        async with _voting(chain, directory):
             yield chain
     finally:
         await chain.close()
 
 
 @asynccontextmanager
-async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
+async def _voting(chain: "RegistryChain", directory: Path) -> AsyncIterator[None]:
     """Turns calls that need the council into votes. A vote that lacks a majority is printed, and ends the command."""
-    from veil.cluster.chain.organisations.records import read_organisations
     from veil.cluster.chain.organisations.voting import VotesMissing, vote_instead
 
     chain.on_forbidden = partial(vote_instead, chain)
     try:
         yield
     except VotesMissing as missing:
-        fields = tally_fields(missing.tally, await read_organisations(chain))
-        if click.get_current_context().params.get("output") == "json":
-            click.echo(json.dumps({"state": "Voted", **fields}, indent=2))
-        else:
-            click.echo(f"{missing} for {fields['call']}")
-        click.echo("nothing has changed yet: other organisations vote for the same call within 7 days", err=True)
+        await _print_missing(chain, missing.tally, directory)
         raise click.exceptions.Exit(0) from None
 
 
-def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]") -> dict[str, Any]:
+async def _print_missing(chain: "RegistryChain", tally: "CallVotes", directory: Path) -> None:
+    from veil.cluster.chain.events.history import read_registry
+    from veil.node.founding.votes import vote_reader
+
+    with closing(await read_registry(chain)) as projection:
+        words = await vote_reader(chain, projection, directory).words(tally.call)
+        fields = tally_fields(tally, projection.organisations(), words)
+    if click.get_current_context().params.get("output") == "json":
+        click.echo(json.dumps({"state": "Voted", **fields}, indent=2))
+    else:
+        click.echo("\n  ".join([f"{len(tally.votes)} of {tally.needed} votes for:", *words.lines]))
+    how = f"run `veil organisation votes --approve {fields['id']}`"
+    if words.unreadable or fields["call"].startswith("setImageRoot("):  # the list is on this node alone
+        how = "run the same command"
+    click.echo(f"nothing has changed yet: other organisations {how} within 7 days", err=True)
+
+
+def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]", words: "VoteWords") -> dict[str, Any]:
     """Returns a call that waits for votes, with organisations by their names."""
     from veil.cluster.chain.governance.call_text import described
-    from veil.cluster.chain.organisations.council import call_id
+    from veil.cluster.chain.organisations.council import vote_id
 
     call = described(tally.call.data)
     for row in organisations:
         call = call.replace(f"organisation: {row.id}", f"organisation: {row.display_name}")
     votes = [row.display_name for row in organisations if row.id in tally.votes]
-    return {"id": call_id(tally.call)[:8].hex(), "to": tally.call.to, "call": call, "votes": votes, "needed": tally.needed}
+    return {"id": vote_id(tally.call), "to": tally.call.to, "call": call, "votes": votes, "needed": tally.needed, **words.fields}
 
 
 def _has_key(settings: "NodeSettings") -> bool:

@@ -9,25 +9,26 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.accounts import ACCOUNT
 from veil.cli.registry.administration import (
     change_fields,
     directory_option,
     execute_option,
     keystore_option,
     output_option,
-    registry,
     registry_read,
     show_change,
     tally_fields,
 )
-from veil.cli.registry.values import ADDRESS
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import columns
-from veil.errors import ConfigInvalid, NotFound
+from veil.errors import ConfigInvalid, NotFound, Untrusted
 
 if TYPE_CHECKING:
     from veil.base.types import Address
     from veil.cluster.chain.client import RegistryChain
+    from veil.cluster.chain.organisations.council import Council
+    from veil.cluster.chain.organisations.vote_words import VoteWords
     from veil.model.store.projection import Projection
     from veil.model.store.rows import NodeRow, OrganisationRow
 
@@ -58,34 +59,85 @@ def list_(output: str, directory: Path) -> None:
     click.echo(json.dumps(records, indent=2) if output == "json" else "\n".join(table))
 
 
-@organisation.command(short_help="show the calls that wait for votes")
-@click.option("--withdraw", metavar="ID", help="take back your organisation's vote for this call")
+@organisation.command(short_help="show and approve what waits for votes")
+@click.option("--approve", metavar="ID", help="cast your organisation's vote for this change")
+@click.option("--withdraw", metavar="ID", help="take back your organisation's vote for this change")
 @output_option
 @keystore_option
 @directory_option
-def votes(withdraw: str | None, output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Show the calls that wait for votes in a founded cluster. To vote for one, run the command that its first voter ran."""
-    calls = asyncio.run(_votes(withdraw, keystore, directory))
-    rows = [(call["id"], f"{len(call['votes'])} of {call['needed']}", ",".join(call["votes"]), call["call"]) for call in calls]
-    table = columns(("ID", "VOTES", "BY", "CALL"), rows) if rows else ["no call waits for votes"]
-    click.echo(json.dumps(calls, indent=2) if output == "json" else "\n".join(table))
+def votes(approve: str | None, withdraw: str | None, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Show what waits for votes in a founded cluster: who proposes it, how it differs from today, and what it weakens.
+
+    A vote with a line UNREADABLE cannot be approved by its ID.
+    """
+    if approve is not None and withdraw is not None:
+        raise ConfigInvalid("--approve and --withdraw exclude each other", hint="give one of them")
+    if approve is not None:
+        asyncio.run(_approve(approve, output, keystore, directory))
+        return
+    waiting = asyncio.run(_votes(withdraw, keystore, directory))
+    if output == "json":
+        click.echo(json.dumps([fields for fields, _ in waiting], indent=2))
+        return
+    for number, (fields, words) in enumerate(waiting):
+        count = f"{len(fields['votes'])} of {fields['needed']} votes ({', '.join(fields['votes'])})"
+        click.echo("\n" * bool(number) + "\n  ".join([f"{fields['id']}: {count}. {fields['proposer']} proposes:", *words.lines]))
+    if waiting:
+        click.echo("to agree: `veil organisation votes --approve ID`", err=True)
+    else:
+        click.echo("no call waits for votes")
 
 
-async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> list[dict[str, Any]]:
+async def _council(chain: "RegistryChain") -> "Council":
     from veil.cluster.chain.organisations.council import council_of
 
-    async with registry(directory, keystore) as chain:
-        if (council := await council_of(chain)) is None:
-            raise NotFound("an administrator runs this registry, so nothing is voted on", hint="see `veil registry status`")
-        rows = await council.organisations()
+    if (council := await council_of(chain)) is None:
+        raise NotFound("an administrator runs this registry, so nothing is voted on", hint="see `veil registry status`")
+    return council
+
+
+async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> "list[tuple[dict[str, Any], VoteWords]]":
+    from veil.cluster.chain.organisations.council import vote_id
+    from veil.node.founding.votes import vote_reader
+
+    async with registry_read(directory, keystore) as (chain, projection):
+        council = await _council(chain)
         if withdraw is not None:
-            withdrawn_tally = next(
-                (tally for tally in await council.tallies() if tally_fields(tally, rows)["id"] == withdraw), None
-            )
-            if withdrawn_tally is None:
+            withdrawn = next((tally for tally in await council.tallies() if vote_id(tally.call) == withdraw), None)
+            if withdrawn is None:
                 raise NotFound(f"no call with the id {withdraw} waits for votes", hint="see `veil organisation votes`")
-            await council.withdraw_vote(withdrawn_tally.call)
-        return [tally_fields(tally, rows) for tally in await council.tallies()]
+            await council.withdraw_vote(withdrawn.call)
+        rows = await council.organisations()
+        waiting = []
+        for tally in await council.tallies():
+            words = await vote_reader(chain, projection, directory).words(tally.call)
+            proposer = next((row.display_name for row in rows if row.id == tally.proposer), "")
+            waiting.append((tally_fields(tally, rows, words) | {"proposer": proposer}, words))
+        return waiting
+
+
+async def _approve(wanted_id: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Votes for the very bytes that it has put into words, and prints these."""
+    from veil.cluster.chain.organisations.voting import VotesMissing
+    from veil.node.founding.votes import vote_reader
+
+    async with registry_read(directory, keystore) as (chain, projection):
+        council = await _council(chain)
+        tally = await council.waiting(wanted_id)
+        words = await vote_reader(chain, projection, directory).words(tally.call)
+        if words.unreadable:
+            raise Untrusted(
+                f"the vote {wanted_id} is UNREADABLE, so nothing was approved: {'; '.join(words.unreadable)}",
+                hint="if you agree, ask its proposer for the command and run that; a later release may also read it",
+            )
+        tally = await council.vote(tally.call)
+        if output == "json":
+            state = "Voted" if tally.made is None else "Done"
+            click.echo(json.dumps([{"state": state, **tally_fields(tally, projection.organisations(), words)}], indent=2))
+        elif tally.made is None:
+            raise VotesMissing(tally)
+        else:
+            click.echo("\n  ".join(["the vote has passed:", *words.lines]))
 
 
 @organisation.command(short_help="remove an organisation and its nodes")
@@ -146,7 +198,7 @@ def rename(which: str, name: str, output: str, keystore: Path | str | None, dire
 
 @organisation.command("set-key", short_help="replace an organisation's key")
 @which_argument
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @click.option("--timelock", is_flag=True, help="offer it as the registry's timelock, after its delay: for a lost key")
 @execute_option
 @output_option

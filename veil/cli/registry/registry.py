@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.base.types import rfc3339
+from veil.cli.accounts import ACCOUNT
 from veil.cli.registry import administration, timelock, votes
 from veil.cli.registry.administration import (
     KEYSTORE,
@@ -358,7 +359,7 @@ async def _upgrade(
 
 
 @registry.command("pay-pool", short_help="pay out forfeited stakes and bonds")
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @click.argument("amount", type=ETHER)
 @allow_unused_option
 @execute_option

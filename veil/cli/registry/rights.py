@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.base.types import namespace_of
+from veil.cli.accounts import EVERY_ACCOUNT, OPERATORS
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -17,7 +18,6 @@ from veil.cli.registry.administration import (
     registry_read,
 )
 from veil.cli.registry.transfer import transfer
-from veil.cli.registry.values import ADDRESS
 from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
@@ -86,45 +86,45 @@ def list_(namespace: str, output: str, directory: Path) -> None:
 
 @rights.command(short_help="give rights to an account")
 @click.argument("namespace")
-@click.argument("account", type=ADDRESS)
+@click.argument("accounts", metavar="ACCOUNT", type=OPERATORS)
 @RIGHTS
 @output_option
 @keystore_option
 @directory_option
 def grant(
     namespace: str,
-    account: "Address",
+    accounts: "tuple[Address, ...]",
     rights: tuple[str, ...],
     output: str,
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Give ACCOUNT rights in NAMESPACE, in addition to those it has."""
-    _show(asyncio.run(_change(namespace, account, rights, True, keystore, directory)), output)
+    """Give ACCOUNT rights in NAMESPACE, in addition to those it has. An organisation's name stands for all its present nodes."""
+    _show(asyncio.run(_change(namespace, accounts, rights, True, keystore, directory)), output)
 
 
 @rights.command(short_help="take rights from an account")
 @click.argument("namespace")
-@click.argument("account", type=ADDRESS)
+@click.argument("accounts", metavar="ACCOUNT", type=EVERY_ACCOUNT)
 @RIGHTS
 @output_option
 @keystore_option
 @directory_option
 def revoke(
     namespace: str,
-    account: "Address",
+    accounts: "tuple[Address, ...]",
     rights: tuple[str, ...],
     output: str,
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Take rights in NAMESPACE from ACCOUNT."""
-    _show(asyncio.run(_change(namespace, account, rights, False, keystore, directory)), output)
+    """Take rights in NAMESPACE from ACCOUNT. An organisation's name stands for all its accounts."""
+    _show(asyncio.run(_change(namespace, accounts, rights, False, keystore, directory)), output)
 
 
 async def _change(
     namespace: str,
-    account: "Address",
+    accounts: "tuple[Address, ...]",
     names: tuple[str, ...],
     is_granted: bool,
     keystore: "Path | str | None",
@@ -140,16 +140,24 @@ async def _change(
     with names_in_errors(namespace):
         async with registry(directory, keystore) as chain:
             owner = await chain.namespace_owner(scope)
-            if owner.address == account:
-                raise Conflict(f"{account} owns {namespace} and may do everything", hint="nothing to give or take")
-            old_rights = await chain.rights_of(scope, account)
-            try:
-                await chain.set_access(scope, account, old_rights | named_rights if is_granted else old_rights & ~named_rights)
-            except ChainStands as error:
-                if is_granted:
-                    raise
-                raise ChainStands(error.message, hint=REVOKING_IN_A_STANDSTILL) from error
-            return {"namespace": namespace, "account": account, "rights": _names(await chain.rights_of(scope, account))}
+            if owner.address in accounts:
+                raise Conflict(f"{owner.address} owns {namespace} and may do everything", hint="nothing to give or take")
+            for account in accounts:
+                old_rights = await chain.rights_of(scope, account)
+                new_rights = old_rights | named_rights if is_granted else old_rights & ~named_rights
+                if new_rights == old_rights and len(accounts) > 1:
+                    continue
+                try:
+                    await chain.set_access(scope, account, new_rights)
+                except ChainStands as error:
+                    if is_granted:
+                        raise
+                    raise ChainStands(error.message, hint=REVOKING_IN_A_STANDSTILL) from error
+            held = Right.NONE
+            for account in accounts:
+                held |= await chain.rights_of(scope, account)
+            others = {"otherAccounts": list(accounts[1:])} if accounts[1:] else {}
+            return {"namespace": namespace, "account": accounts[0], **others, "rights": _names(held)}
 
 
 def _names(held_rights: "Right") -> list[str]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.accounts import ACCOUNT
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -22,7 +23,6 @@ from veil.cli.registry.administration import (
     registry,
     show_change,
 )
-from veil.cli.registry.values import ADDRESS
 from veil.client.command_line.groups import CommandGroup
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def list_(output: str, directory: Path) -> None:
 
 @role.command(short_help="give a role to an account")
 @click.argument("name", metavar="ROLE")
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @allow_unused_option
 @execute_option
 @output_option
@@ -72,7 +72,7 @@ def grant(name: str, account: "Address", execute: bool, output: str, keystore: "
 
 @role.command(short_help="take a role from an account")
 @click.argument("name", metavar="ROLE")
-@click.argument("account", type=ADDRESS)
+@click.argument("account", type=ACCOUNT)
 @execute_option
 @output_option
 @keystore_option

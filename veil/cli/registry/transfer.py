@@ -2,13 +2,14 @@
 
 import asyncio
 import shlex
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from veil.base.types import NamespaceId
+from veil.cli.accounts import OWNER
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -21,7 +22,6 @@ from veil.cli.registry.administration import (
     show_change,
 )
 from veil.cli.registry.offers import accept_option, announce, check_accept_with
-from veil.cli.registry.values import ADDRESS
 
 if TYPE_CHECKING:
     from veil.base.types import Address
@@ -51,7 +51,7 @@ class _Transfer:
 
 @click.command(short_help="offer or accept a namespace")
 @click.argument("namespace")
-@click.argument("account", type=ADDRESS, required=False)
+@click.argument("account", type=OWNER, required=False)
 @click.option("--role", help="make the holders of this registry role the owners")
 @accept_option
 @click.option("--timelock", is_flag=True, help="offer or accept as the registry's timelock, after its delay")
@@ -92,8 +92,12 @@ async def _transfer(
     keystore: Path | str | None,
     directory: Path,
 ) -> dict[str, Any]:
+    from veil.cluster.chain.organisations.accounts import role_at
+
     check_accept_with(accept_with, is_scheduled=timelock and not execute)
     async with registry(directory, keystore) as chain:
+        if request.role is None:
+            request = replace(request, role=await role_at(chain, request.owner))
         old_owner = await chain.namespace_owner(request.where)
         withdraws = old_owner.address == request.owner and await chain.offered_owner(request.where) is not None
         if not (request.role or execute or await chain.asks_consent()):

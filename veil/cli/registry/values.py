@@ -98,20 +98,6 @@ class _Digest(click.ParamType["Digest"]):
         return Digest(raw)
 
 
-class _Signature(click.ParamType[bytes]):
-    """Parses a signature in hexadecimal digits; a contract's stands behind its account and a colon (ERC-1271)."""
-
-    name = "signature"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
-        account, _, signature = str(value).rpartition(":")
-        try:
-            raw = bytes.fromhex(signature.removeprefix("0x"))
-        except ValueError:
-            self.fail(f"{value!r} is not a signature: hexadecimal digits, for a contract 0xACCOUNT:0x…", param, ctx)
-        return bytes.fromhex(ADDRESS.convert(account, param, ctx).removeprefix("0x")) + raw if account else raw
-
-
 class _Content(click.ParamType[bytes]):
     """Reads the file that is named, and gives its contents."""
 
@@ -129,7 +115,6 @@ PEER = _Peer()
 ETHER = _Ether()
 DIGEST = _Digest()
 CONTENT = _Content()
-SIGNATURE = _Signature()
 ACCOUNTS = _Accounts()
 ANY_ETHER = _Ether(least_wei=0)
 """This type also accepts zero."""

@@ -2,12 +2,14 @@
 
 import asyncio
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from veil.base.types import rfc3339
+from veil.cli.accounts import ACCOUNT
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -17,6 +19,7 @@ from veil.cli.registry.administration import (
     output_option,
     print_fields,
     registry,
+    registry_read,
 )
 from veil.cli.registry.timelock import first_block
 from veil.cli.registry.values import ADDRESS, CONTENT, DIGEST
@@ -29,8 +32,8 @@ if TYPE_CHECKING:
 @click.command(short_help="propose a change for a vote")
 @click.argument("file", type=CONTENT, required=False)
 @click.option("--reason", required=True, help="your reason, which the voters read")
-@click.option("--admit", "admitted", type=ADDRESS, multiple=True, help="an organisation that gets a vote; repeatable")
-@click.option("--expel", "expelled", type=ADDRESS, multiple=True, help="an organisation that loses its vote; repeatable")
+@click.option("--admit", "admitted", type=ACCOUNT, multiple=True, help="an organisation that gets a vote; repeatable")
+@click.option("--expel", "expelled", type=ACCOUNT, multiple=True, help="an organisation that loses its vote; repeatable")
 @allow_unused_option
 @output_option
 @keystore_option
@@ -73,13 +76,16 @@ def proposals(output: str, directory: Path) -> None:
 
     async def read() -> list[dict[str, Any]]:
         from veil.cluster.chain.governance import votes
+        from veil.node.founding.votes import vote_reader
 
-        async with registry(directory, None) as chain:
-            results = await votes.proposals(chain, first_block(directory))
-            return [
-                {**_describe_proposal(proposal, chain.registry), "state": state, "votes": tally}
-                for proposal, state, tally in results
-            ]
+        async with registry_read(directory, None) as (chain, projection):
+            voters = await votes.voters_contract(chain, first_block(directory))
+            reader = replace(vote_reader(chain, projection, directory), voters=voters)
+            entries = []
+            for proposal, state, tally in await votes.proposals(chain, first_block(directory)):
+                words = (await reader.words(*proposal.calls)).fields if state in ("Pending", "Active") else {}
+                entries.append({**_describe_proposal(proposal, chain.registry), **words, "state": state, "votes": tally})
+            return entries
 
     entries = asyncio.run(read())
     if output == "json":
@@ -88,7 +94,8 @@ def proposals(output: str, directory: Path) -> None:
     for number, entry in enumerate(entries):
         if number:
             click.echo()
-        print_fields({**entry, "votes": _votes_text(entry["votes"])})
+        fields = {"UNREADABLE": entry.pop("unreadable", []), **entry, "votes": _votes_text(entry["votes"])}
+        print_fields({name: value for name, value in fields.items() if value != []})
     if not entries:
         click.echo("nothing was proposed", err=True)
 

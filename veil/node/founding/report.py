@@ -5,7 +5,10 @@ from pathlib import Path
 
 from veil.base.identity import peer_id_text
 from veil.base.types import Obj, PeerId
-from veil.cluster.chain.organisations.council import Invitation
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.governance.call_text import described
+from veil.cluster.chain.organisations.council import CallVotes, Invitation, vote_id
+from veil.cluster.chain.organisations.vote_words import VoteReader
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.programs.user import ROOT_WARNING, runs_as_root
 from veil.cluster.members_chain.status import ValidatorStatus, advice_on, chain_status
@@ -114,6 +117,27 @@ def add_invitations(report: Obj, projection: ProjectionReader, invitations: Sequ
         when = "now" if joined == fewer else "once the second has joined"
         command = f"veil key renewal on --founders {fewer}"
         report["next"].append(f"all members, to begin with {fewer} organisations {when}: `{command}` on their first machines")
+
+
+async def add_votes(report: Obj, reader: VoteReader, tallies: Sequence[CallVotes]) -> None:
+    """Adds a next step for each vote that waits, with all its words. Call :func:`add_members` first."""
+    names = {organisation["id"]: organisation["name"] for organisation in report["organisations"]}
+    for tally in tallies:
+        if report["founders"] and _renews_keys(tally, reader.projection):
+            continue
+        words = await reader.words(tally.call)
+        who = ", ".join(name for voter, name in names.items() if voter not in tally.votes) or "any member"
+        command = "veil organisation votes" + f" --approve {vote_id(tally.call)}" * (not words.unreadable)
+        proposal = f"{names.get(tally.proposer, tally.proposer)} proposes: {'; '.join(words.lines)}"
+        report["next"].append(f"{who}: {proposal}. `{command}` ({len(tally.votes)} of {tally.needed} votes so far)")
+
+
+def _renews_keys(tally: CallVotes, projection: ProjectionReader) -> bool:
+    """True for a step of new keys. Nodes vote on these by themselves, after checks that a person cannot make."""
+    active = projection.active_epoch()
+    if active is not None and tally.call.data == calldata("retireEpoch", active.epoch):
+        return False
+    return described(tally.call.data).startswith(("publishEpoch(", "activateEpoch(", "retireEpoch("))
 
 
 def awaited_founders(report: Obj) -> str:

@@ -5,12 +5,15 @@ from veil.base.types import Address, Obj
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.organisations.council import Council, Invitation
 from veil.errors import Forbidden, Untrusted
+from veil.model.store.readers import ProjectionReader
 from veil.node.founding.answers import members_answers
 from veil.node.founding.approval import approve_heard, cluster_at, requests_of
+from veil.node.founding.report import add_votes
+from veil.node.founding.votes import vote_reader
 
 
 class CouncilVote:
-    """Reads the council's invitations, and approves a joiner if the operator allows that through the API."""
+    """Reads the council's invitations and votes, and approves a joiner if the operator allows that through the API."""
 
     def __init__(self, settings: NodeSettings, chain: RegistryChain) -> None:
         self.is_open = "members" in settings.api_approvals
@@ -19,6 +22,11 @@ class CouncilVote:
 
     async def invitations(self, council: Address) -> list[Invitation]:
         return await Council(self._chain, council).invitations()
+
+    async def add_votes(self, report: Obj, council: Address, projection: ProjectionReader) -> None:
+        """Adds the votes that wait to the next steps of ``report``."""
+        reader = vote_reader(self._chain, projection, self._directory)
+        await add_votes(report, reader, await Council(self._chain, council).tallies())
 
     async def voter(self, council: Address) -> Address | None:
         """Returns the organisation for which this node votes."""

@@ -24,5 +24,5 @@ async def test_only_a_refused_revocation_names_what_works_without_a_block(
     chain.ledger.stand("city")
     monkeypatch.setattr(rights, "registry", lambda *_: nullcontext(chain))
     with pytest.raises(ChainStands) as raised:
-        await rights._change("project", LAB, ("view",), is_granted, None, Path())
+        await rights._change("project", (LAB,), ("view",), is_granted, None, Path())
     assert ("spec.viewers" in raised.value.hint) is not is_granted

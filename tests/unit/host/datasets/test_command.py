@@ -76,7 +76,7 @@ def test_an_owner_is_approved_and_withdrawn(files: DatasetFiles) -> None:
     [
         (("approve", "heart", "app:1"), ConfigInvalid, "names no digest"),
         (("approve", "heart"), ConfigInvalid, "name one of"),
-        (("approve", "heart", "--owner", "ada"), ConfigInvalid, "not an account"),
+        (("approve", "heart", "--owner", "0x12"), ConfigInvalid, "not an account"),
         (("approve", "heart", "--request", "../x"), NotFound, "no request"),
         (("approve", "lung", DIGEST), NotFound, "no dataset lung"),
         (("record", "lung"), NotFound, "no dataset lung"),

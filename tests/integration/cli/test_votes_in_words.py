@@ -1,0 +1,150 @@
+"""What members read of a vote, and what they approve by its ID, on anvil."""
+
+from contextlib import closing
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from msgspec.structs import replace
+
+from tests.integration.cli.members import Members
+from veil.base.settings.loading import load_settings
+from veil.base.types import Address
+from veil.cli.founding.report import _add_members
+from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.governance.timelock import ContractCall
+from veil.cluster.chain.organisations import council
+from veil.cluster.mesh.blobs import BlobStore
+from veil.features.overview.cluster import ClusterOverview
+from veil.model.wire.codec import canonical, encode
+from veil.model.wire.images import ImageList
+from veil.model.wire.policy import read_policy, write_policy
+from veil.model.wire.signers import TrustedSigner
+from veil.node.founding.report import empty_report
+from veil.node.founding.votes import vote_reader
+from veil.node.ports.council import CouncilVote
+
+pytestmark = pytest.mark.chain
+
+
+async def next_steps(members: Members, founders: int = 0) -> list[str]:
+    report = empty_report("", founders)
+    await _add_members(members.place.home, report)
+    return list(report["next"])
+
+
+async def test_a_member_reads_a_vote_and_approves_it_by_its_id(members: Members) -> None:
+    place, chain = members.place, members.founded["alpha"].chain
+    await members.run("gamma", "policy set --min-candidates 2 --transcript-retention-s 172837")
+    (vote,) = await members.run("beta", "organisation votes")
+    changes = ["transcriptRetentionSeconds becomes 172837 (today: 86400)", "minCandidates becomes 2 (today: 8)"]
+    assert (vote["proposer"], vote["changes"], vote["weakens"], vote["unreadable"]) == ("gamma", changes, ["minCandidates"], [])
+    assert "  WEAKENS: minCandidates\n" in (await place.veil("organisation", "votes", "--dir", str(place.home))).out
+
+    command = f"`veil organisation votes --approve {vote['id']}` (1 of 2 votes so far)"
+    step = f"alpha, beta: gamma proposes: {'; '.join(changes)}; WEAKENS: minCandidates. {command}"
+    assert await next_steps(members) == [step]
+    with closing(await read_registry(chain)) as projection:
+        settings = load_settings(place.home)
+        overview = ClusterOverview(
+            settings, CouncilVote(settings, chain), projection, Mock(list=lambda _: []), lambda: None, Mock()
+        )
+        assert (await overview.report())["next"] == [step]
+
+    await place.refused(1, "no call with the id", "organisation", "votes", "--approve", "0" * 16, *members.key("beta"))
+    assert (await members.run("beta", f"organisation votes --approve {vote['id']}"))[0]["state"] == "Done"
+    assert read_policy(await chain.read("getClusterPolicy")).min_candidates == 2
+    assert await next_steps(members) == []
+
+
+async def test_the_proposer_is_the_first_voter_of_this_round_and_old_votes_end(members: Members) -> None:
+    for name in ("alpha", "beta"):
+        await members.run(name, "policy down-signers 3")
+    await members.founded.join("delta", "alpha", "beta")
+    await members.run("alpha", "policy restrict --on")
+    await members.place.wait(council.VOTE_S - 600)
+    for name in ("gamma", "alpha"):
+        await members.run(name, "policy down-signers 3")
+    assert [vote["proposer"] for vote in await members.run("beta", "organisation votes")][-1:] == ["alpha"]
+    await members.place.wait(601)
+    (vote,) = await members.run("beta", "organisation votes")
+    assert (vote["proposer"], vote["votes"]) == ("gamma", ["alpha", "gamma"])
+
+    approving = ("organisation", "votes", "--approve", vote["id"], "--dir", str(members.place.home))
+    assert (await members.place.veil(*approving, *members.key("alpha"))).out.startswith("2 of 3 votes for:\n  marking")
+    assert (await members.place.veil(*approving, *members.key("beta"))).out.startswith("the vote has passed:\n  marking")
+
+
+async def test_commands_are_put_into_words_also_inside_the_timelock(members: Members) -> None:
+    gamma = members.founded["gamma"].signer.address
+    expected = {
+        "organisation expel gamma": ("gamma is expelled, with all its nodes", True),
+        "registry role grant ASK_FREELY gamma": (f"{gamma} (gamma) gets the role ASK_FREELY", True),
+        "policy down-signers 1": ("marking a node down takes 1 organisations (today: 2)", True),
+        "policy limit beta --decisions 5": ("the namespace beta may use 5 decisions in a key epoch (today: no limit)", False),
+        "policy stake-terms --dispute-bond 1": (f"a dispute's bond in wei becomes {10**18} (today: {10**16})", False),
+        f"policy allow-image sha256:{'1' * 64}": (f"the image sha256:{'1' * 64} may run", False),
+    }
+    for line, (change, weakens) in expected.items():
+        vote = await members.run("alpha", line)
+        assert (vote["changes"][-1], bool(vote["weakens"]), vote["unreadable"]) == (change, weakens, []), line
+
+    await members.run("alpha", "registry set-delay 9999999")
+    operation = (await members.run("beta", "registry set-delay 9999999"))["operation"]
+    (change,) = (await members.run("alpha", f"registry cancel {operation}"))["changes"]
+    assert "wait 9999999 s" in change
+
+
+async def test_an_unreadable_vote_says_so_and_is_not_approved(members: Members) -> None:
+    place, alpha = members.place, members.founded["alpha"]
+    registry, timelock = alpha.chain.registry, members.founded.deployment.timelock
+    policy = read_policy(await alpha.chain.read("getClusterPolicy"))
+    images = ImageList(manifests=(b"1" * 32,))
+    kept = BlobStore(place.home / "blobs").put(encode(images))
+
+    def scheduling(data: bytes) -> bytes:
+        return calldata("schedule", registry, 0, data, bytes(32), bytes(32), 10**7, artifact="TimelockController")
+
+    calls: list[tuple[str, Any, bytes]] = [
+        ("none of its arguments", registry, calldata("setDownSigners", 3) + b"\1"),
+        ("no function", timelock, scheduling(b"\1\2\3\4")),
+        ("neither the registry nor", Address("0x" + "12" * 20), calldata("setDownSigners", 3)),
+        ("cannot read the proposed policy", registry, calldata("setClusterPolicy", b"nonsense")),
+        ("does not know", registry, calldata("setClusterPolicy", write_policy(replace(policy, unknown={"x": canonical(1)})))),
+        ("is not on this node", registry, calldata("setImageRoot", images.root, b"2" * 32)),
+        ("does not match", registry, calldata("setImageRoot", b"2" * 32, kept)),
+        ("no registry's code", timelock, scheduling(calldata("upgradeToAndCall", timelock, b""))),
+    ]
+    for problem, to, data in calls:
+        call = ContractCall(to, data)
+        await alpha.council.vote(call)
+        await place.refused(3, problem, "organisation", "votes", "--approve", council.vote_id(call), *members.key("beta"))
+        assert len((await alpha.council.tally(call)).votes) == 1
+    assert (await place.veil("organisation", "votes", "--dir", str(place.home))).out.count("\n  UNREADABLE: ") == len(calls)
+    assert [("UNREADABLE" in step, "--approve" in step) for step in await next_steps(members)] == [(True, False)] * len(calls)
+
+
+async def test_a_call_that_took_the_id_of_another_is_not_approved(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(council, "vote_id", lambda call: "same")
+    await members.run("alpha", "policy down-signers 3")
+    await members.run("alpha", "organisation votes --withdraw same")
+    await members.run("alpha", "organisation expel gamma")
+    await members.place.refused(3, "two different calls", "organisation", "votes", "--approve", "same", *members.key("beta"))
+    assert "gamma" in await members.listed()
+
+
+async def test_a_proposers_text_stays_text(members: Members) -> None:
+    alpha = members.founded["alpha"]
+    signer = TrustedSigner(name="ci", issuer="https://ci.example", subject="`veil\x1b[2J`\nWEAKENS", trusted_root=b"r" * 32)
+    policy = replace(read_policy(await alpha.chain.read("getClusterPolicy")), signers=(signer,))
+    with closing(await read_registry(alpha.chain)) as projection:
+        reader = vote_reader(alpha.chain, projection, members.place.home)
+        (line,) = (await reader.words(alpha.council.registry_call("setClusterPolicy", encode(policy)))).lines
+    assert (line.startswith("signers becomes"), line.isprintable(), "`" in line) == (True, True, False)
+
+
+async def test_status_leaves_new_keys_to_the_nodes_that_renew_them(members: Members) -> None:
+    alpha = members.founded["alpha"].council
+    await alpha.vote(alpha.registry_call("publishEpoch", 1, b"d" * 32, (*[b"p" * 32] * 4, 3, 2)))
+    assert (len(await next_steps(members)), await next_steps(members, founders=3)) == (1, [])
