@@ -15,6 +15,7 @@ from veil.cluster.chain.contract import calldata
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.organisations import council
+from veil.cluster.chain.organisations.vote_words import CALLS_MAX, VoteWords
 from veil.cluster.mesh.blobs import BlobStore
 from veil.features.overview.cluster import ClusterOverview
 from veil.model.wire.codec import canonical, encode
@@ -32,6 +33,12 @@ async def next_steps(members: Members, founders: int = 0) -> list[str]:
     report = empty_report("", founders)
     await _add_members(members.place.home, report)
     return list(report["next"])
+
+
+async def words_for(members: Members, *calls: ContractCall) -> VoteWords:
+    chain = members.founded["alpha"].chain
+    with closing(await read_registry(chain)) as projection:
+        return await vote_reader(chain, projection, members.place.home).words(*calls)
 
 
 async def test_a_member_reads_a_vote_and_approves_it_by_its_id(members: Members) -> None:
@@ -148,3 +155,10 @@ async def test_status_leaves_new_keys_to_the_nodes_that_renew_them(members: Memb
     alpha = members.founded["alpha"].council
     await alpha.vote(alpha.registry_call("publishEpoch", 1, b"d" * 32, (*[b"p" * 32] * 4, 3, 2)))
     assert (len(await next_steps(members)), await next_steps(members, founders=3)) == (1, [])
+
+
+async def test_only_so_many_calls_of_a_vote_are_read(members: Members) -> None:
+    call = members.founded["alpha"].council.registry_call("unpause")
+    assert not (await words_for(members, *[call] * CALLS_MAX)).unreadable
+    words = await words_for(members, *[call] * (CALLS_MAX + 1))
+    assert (len(words.changes), words.unreadable) == (CALLS_MAX, [f"it has more than CALLS_MAX={CALLS_MAX} calls"])

@@ -6,7 +6,7 @@ from pathlib import Path
 from veil.base.identity import peer_id_text
 from veil.base.types import Obj, PeerId
 from veil.cluster.chain.contract import calldata
-from veil.cluster.chain.governance.call_text import described
+from veil.cluster.chain.governance.call_text import function_name
 from veil.cluster.chain.organisations.council import CallVotes, Invitation, vote_id
 from veil.cluster.chain.organisations.vote_words import VoteReader
 from veil.cluster.members_chain.files import ChainFiles
@@ -137,7 +137,7 @@ def _renews_keys(tally: CallVotes, projection: ProjectionReader) -> bool:
     active = projection.active_epoch()
     if active is not None and tally.call.data == calldata("retireEpoch", active.epoch):
         return False
-    return described(tally.call.data).startswith(("publishEpoch(", "activateEpoch(", "retireEpoch("))
+    return function_name(tally.call.data) in ("publishEpoch", "activateEpoch", "retireEpoch")
 
 
 def awaited_founders(report: Obj) -> str:

@@ -5,9 +5,11 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-from eth_abi.abi import decode as abi_decode
 from eth_abi.abi import encode as abi_encode
+from eth_abi.codec import ABIDecoder
+from eth_abi.decoding import ContextFramesBytesIO
 from eth_abi.exceptions import DecodingError
+from eth_abi.registry import registry as abi_registry
 from eth_hash.auto import keccak
 from eth_utils.abi import collapse_if_tuple
 from eth_utils.address import is_address, to_checksum_address
@@ -26,6 +28,14 @@ from veil.errors import Untrusted
 TEXT_MAX = 96
 """How many characters of one value a description shows. What is signed is the call's data, not the description."""
 
+CALL_MAX_BYTES = 64 * 1024
+"""How long a call may be to get words. A scheduled policy of the greatest size has less than 5 KiB."""
+
+NESTING_MAX = 3
+"""How deep calls may lie inside each other. An upgrade's migration, scheduled in the timelock, lies two deep."""
+
+READS_PER_BYTE_MAX = 8
+"""How often the decoder may read a call's bytes. It reads them twice for each level of records, to check the offsets."""
 
 _EFFECTS = {
     "upgradeToAndCall": "the registry's code becomes that at {newImplementation}",
@@ -54,51 +64,79 @@ class DecodedCall:
     texts: dict[str, str]
 
 
+class _BoundedStream(ContextFramesBytesIO):
+    """Ends the decoding of lists that are longer than their data: many offsets can point at the same bytes."""
+
+    def __init__(self, data: bytes) -> None:
+        super().__init__(data)  # type: ignore[no-untyped-call]
+        self._left_bytes = READS_PER_BYTE_MAX * len(data)
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        data = super().read(size)
+        self._left_bytes -= len(data)
+        if self._left_bytes < 0:
+            raise DecodingError("the values are longer than their data")
+        return data
+
+
+class _BoundedDecoder(ABIDecoder):
+    stream_class = _BoundedStream
+
+
 def decode_exactly(data: bytes, contract: str) -> DecodedCall:
     """Returns the call of ``contract`` that has exactly these bytes. Raises Untrusted, also for bytes that a decoder skips."""
     if data[:4] not in _functions_of(contract):
         raise Untrusted(f"0x{data[:4].hex()} is no function that this release knows")
-    name, inputs = _functions_of(contract)[data[:4]]
-    types = [collapse_if_tuple(part) for part in inputs]
-    decoded_name, texts = _decode_call(data, (name, inputs))
-    if not decoded_name:
-        raise Untrusted(f"the arguments of {name} cannot be decoded")
-    values = abi_decode(types, data[4:])
-    if abi_encode(types, values) != data[4:]:
-        raise Untrusted(f"the call of {name} has bytes that are none of its arguments")
-    return DecodedCall(name, {part["name"].strip("_"): value for part, value in zip(inputs, values, strict=True)}, texts)
+    return _decode(data, _functions_of(contract)[data[:4]], 0)
+
+
+def function_name(data: bytes) -> str:
+    """Returns the name of the function that ``data`` calls, by its selector alone; empty for an unknown one."""
+    return _functions().get(data[:4], ("", []))[0]
 
 
 def effect(data: bytes) -> str:
     """Returns what a call of the registry, or of the timelock itself, changes: a sentence, or else :func:`described`."""
-    name, arguments = _decode_call(data)
-    if name not in _EFFECTS:
+    try:
+        call = _decode(data, _functions()[data[:4]], 0) if function_name(data) in _EFFECTS else None
+    except Untrusted:
+        call = None
+    if call is None:
         return described(data)
-    sentence = _EFFECTS[name].format(**arguments)
-    return f"{sentence}; then {arguments['data']}" if name == "upgradeToAndCall" and arguments["data"] != "0x" else sentence
+    sentence = _EFFECTS[call.name].format(**call.texts)
+    return f"{sentence}; then {call.texts['data']}" if call.name == "upgradeToAndCall" and call.values["data"] else sentence
 
 
-def described(data: bytes) -> str:
+def described(data: bytes, depth: int = 0) -> str:
     """Returns a call in words: ``approveNode(peerID: 12D3KooW…)``. A call inside it, as for a timelock, is described too."""
-    name, arguments = _decode_call(data)
     if not data:
         return "no data"
-    if not name:
+    if not function_name(data):
         return f"0x{data[:4].hex()} with {max(len(data) - 4, 0)} bytes"
-    return f"{name}({', '.join(f'{argument}: {text}' for argument, text in arguments.items())})"
-
-
-def _decode_call(data: bytes, function: _Function | None = None) -> tuple[str, dict[str, str]]:
-    """Returns the function's name, and its arguments as text.
-
-    The name is empty for an unknown or malformed call: any account can write such bytes.
-    """
-    name, inputs = function or _functions().get(data[:4], ("", []))
     try:
-        values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
-        return name, {part["name"].strip("_"): _value_text(value, part) for value, part in zip(values, inputs, strict=True)}
-    except (DecodingError, IndexError, ValueError, OverflowError, RecursionError):
-        return "", {}
+        call = _decode(data, _functions()[data[:4]], depth)
+    except Untrusted as error:
+        return f"UNREADABLE: {error.message}"
+    return f"{call.name}({', '.join(f'{argument}: {text}' for argument, text in call.texts.items())})"
+
+
+def _decode(data: bytes, function: _Function, depth: int) -> DecodedCall:
+    """Decodes a call in a time that is linear in its size, because any account can write its bytes. Raises Untrusted."""
+    name, inputs = function
+    if len(data) > CALL_MAX_BYTES:
+        raise Untrusted(f"the call of {name} has more than CALL_MAX_BYTES={CALL_MAX_BYTES} bytes")
+    if depth > NESTING_MAX:
+        raise Untrusted(f"the call of {name} lies more than NESTING_MAX={NESTING_MAX} deep inside others")
+    types = [collapse_if_tuple(part) for part in inputs]
+    names = [part["name"].strip("_") for part in inputs]
+    try:
+        values = _BoundedDecoder(abi_registry).decode(types, data[4:])
+        if abi_encode(types, values) != data[4:]:
+            raise Untrusted(f"the call of {name} has bytes that are none of its arguments")
+        texts = [_value_text(value, part, depth) for value, part in zip(values, inputs, strict=True)]
+    except (DecodingError, IndexError, ValueError, OverflowError) as error:
+        raise Untrusted(f"the arguments of {name} cannot be decoded") from error
+    return DecodedCall(name, dict(zip(names, values, strict=True)), dict(zip(names, texts, strict=True)))
 
 
 def written_call(text: str) -> bytes:
@@ -130,18 +168,21 @@ def _value(text: str, kind: str) -> Any:
     raise ValueError(f"{text!r} is not a valid {kind}; lists and records are written as the call's data, 0x…")
 
 
-def _value_text(value: Any, part: dict[str, Any]) -> str:
+def _value_text(value: Any, part: dict[str, Any], depth: int) -> str:
     """Returns a value in the form that people know. ``part`` is its entry in the ABI."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             element = {**part, "type": part["type"].rpartition("[")[0]}
-            return "[" + ", ".join(_value_text(inner, element) for inner in value) + "]"
+            return "[" + ", ".join(_value_text(inner, element, depth) for inner in value) + "]"
         fields = zip(value, part["components"], strict=True)
-        return "(" + ", ".join(f"{component['name']}: {_value_text(inner, component)}" for inner, component in fields) + ")"
+        texts = [f"{component['name']}: {_value_text(inner, component, depth)}" for inner, component in fields]
+        return "(" + ", ".join(texts) + ")"
     if part.get("internalType") == "enum NodeStatus":
         return str(NODE_STATUSES[value])
     if part["type"] == "address":
         return to_checksum_address(value)
+    if part["type"] == "bytes" and function_name(value):
+        return described(value, depth + 1)
     if isinstance(value, bytes):
         return _bytes_text(value, part["name"])
     return str(value)
@@ -152,8 +193,6 @@ def _bytes_text(value: bytes, name: str) -> str:
         return peer_id_text(PeerId(value))
     if name == "name" and name_in(value):
         return name_in(value)
-    if value[:4] in _functions():
-        return described(value)
     text = _ROLES.get(value) or "0x" + value.hex()
     return text if len(text) <= TEXT_MAX else f"{text[:TEXT_MAX]}…"
 

@@ -17,7 +17,7 @@ from veil.base.output.printable import printable
 from veil.base.types import Address, Digest, Obj
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.contract import Contract
-from veil.cluster.chain.governance.call_text import DecodedCall, decode_exactly
+from veil.cluster.chain.governance.call_text import NESTING_MAX, DecodedCall, decode_exactly
 from veil.cluster.chain.governance.released_code import check_code
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.governance.timelock_queue import effects
@@ -33,8 +33,8 @@ from veil.model.wire.images import ImageList
 from veil.model.wire.objects import namespace_id
 from veil.model.wire.policy import NOTICE_S, policy_fields, read_policy
 
-NESTING_MAX = 3
-"""How deep calls may lie inside each other. An upgrade's migration, scheduled in the timelock, lies two deep."""
+CALLS_MAX = 32
+"""How many calls of one vote get words, with those inside others. Each can cost several requests to the chain."""
 
 _UNSET_POLICY = {"noticeSeconds": NOTICE_S, "channelStandby": False, "ownNodesFirst": False, "sealedByDefault": False}
 _FINALITIES = ("", "latest", "safe", "finalized")
@@ -73,15 +73,21 @@ class VoteReader:
     async def words(self, *calls: ContractCall) -> VoteWords:
         """Returns the words for the calls of one vote. Raises ChainUnavailable."""
         words = VoteWords()
-        for call in calls:
-            await self._add(words, call, 0)
+        pending = [(call, 0) for call in calls]
+        for _ in range(CALLS_MAX):
+            if pending:
+                call, depth = pending.pop(0)
+                pending[:0] = [(inner, depth + 1) for inner in await self._add(words, call, depth)]
+        if pending:
+            words.unreadable.append(f"it has more than CALLS_MAX={CALLS_MAX} calls")
         names = await names_for(self.chain, accounts_in(" ".join(words.lines)))
         for lines in (words.changes, words.weakens, words.unreadable):
             # Backticks mark Veil's own commands, on a terminal and in the console.
             lines[:] = [printable(with_names(line, names)).replace("`", r"\x60") for line in lines]
         return words
 
-    async def _add(self, words: VoteWords, call: ContractCall, depth: int) -> None:
+    async def _add(self, words: VoteWords, call: ContractCall, depth: int) -> list[ContractCall]:
+        """Adds the words for one call, and returns the calls inside it."""
         try:
             if depth > NESTING_MAX:
                 raise Untrusted(f"calls lie more than NESTING_MAX={NESTING_MAX} deep inside each other")
@@ -95,10 +101,10 @@ class VoteReader:
             words.changes += await self._differences(words, call.to, decoded, sentence)
             if call.value_wei:
                 words.changes.append(f"{call.to} is sent {call.value_wei} wei")
-            for inner in await self._inner_calls(call.to, decoded):
-                await self._add(words, inner, depth + 1)
+            return await self._inner_calls(call.to, decoded)
         except (Untrusted, NotFound, Refused) as error:
             words.unreadable.append(error.message)
+            return []
 
     async def _contract_at(self, address: Address) -> str:
         if address == self.chain.registry:

@@ -6,8 +6,9 @@ import pytest
 
 from tests.seeds import SEED
 from veil.cluster.chain.contract import calldata
-from veil.cluster.chain.governance.call_text import described, effect, written_call
+from veil.cluster.chain.governance.call_text import CALL_MAX_BYTES, NESTING_MAX, decode_exactly, described, effect, written_call
 from veil.cluster.chain.records import role_id
+from veil.errors import Untrusted
 
 WHO = "0x" + "22" * 20
 
@@ -52,3 +53,37 @@ def test_bytes_that_are_no_call_are_told_all_the_same() -> None:
         cut = bytes(data[: bits.randrange(len(data) + 1)])
         assert effect(cut)
         assert described(cut)
+
+
+def batch(*payloads: bytes) -> bytes:
+    return calldata("executeBatch", [], [], list(payloads), bytes(32), bytes(32), artifact="TimelockController")
+
+
+def aliased_batch(payload: bytes, count: int) -> bytes:
+    """Returns a batch whose ``count`` payloads are the same bytes."""
+    words = (160, 160, 192, 0, 0, 0, count, *[32 * count] * count, len(payload))
+    return batch()[:4] + b"".join(word.to_bytes(32) for word in words) + payload + bytes(-len(payload) % 32)
+
+
+@pytest.mark.parametrize(
+    ("data", "problem"),
+    [
+        (aliased_batch(aliased_batch(b"x", 2), 2), "none of its arguments"),
+        (aliased_batch(b"x" * 30_000, 1000), "cannot be decoded"),
+        (batch(b"x" * CALL_MAX_BYTES), "CALL_MAX_BYTES"),
+    ],
+    ids=["shared bytes", "a list longer than its data", "too long"],
+)
+def test_a_call_that_could_grow_gets_no_text(data: bytes, problem: str) -> None:
+    with pytest.raises(Untrusted, match=problem) as raised:
+        decode_exactly(data, "TimelockController")
+    assert effect(data) == described(data) == f"UNREADABLE: {raised.value.message}"
+    assert "executeBatch" in described(data)
+
+
+def test_calls_inside_calls_are_described_to_a_depth() -> None:
+    data = calldata("unpause")
+    for _ in range(NESTING_MAX):
+        data = batch(data)
+    assert "unpause()" in described(data)
+    assert "NESTING_MAX" in described(batch(data))
