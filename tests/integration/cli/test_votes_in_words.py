@@ -13,6 +13,7 @@ from veil.base.types import Address
 from veil.cli.founding.report import _add_members
 from veil.cluster.chain.contract import calldata
 from veil.cluster.chain.events.history import read_registry
+from veil.cluster.chain.governance.deploy import deploy_contract
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.organisations import council
 from veil.cluster.chain.organisations.vote_words import CALLS_MAX, VoteWords
@@ -162,3 +163,14 @@ async def test_only_so_many_calls_of_a_vote_are_read(members: Members) -> None:
     assert not (await words_for(members, *[call] * CALLS_MAX)).unreadable
     words = await words_for(members, *[call] * (CALLS_MAX + 1))
     assert (len(words.changes), words.unreadable) == (CALLS_MAX, [f"it has more than CALLS_MAX={CALLS_MAX} calls"])
+
+
+async def test_code_that_answers_with_zeros_spoils_only_its_own_vote(members: Members) -> None:
+    alpha = members.founded["alpha"]
+    code = await deploy_contract(alpha.chain.sender, bytes.fromhex("6460206000f36000526005601bf3"))
+    upgrade = calldata("upgradeToAndCall", code, b"")
+    data = calldata("schedule", alpha.chain.registry, 0, upgrade, bytes(32), bytes(32), 10**7, artifact="TimelockController")
+    await alpha.council.vote(ContractCall(members.founded.deployment.timelock, data))
+    await members.run("gamma", "policy down-signers 3")
+    assert [bool(vote["unreadable"]) for vote in await members.run("beta", "organisation votes")] == [True, False]
+    assert ["UNREADABLE" in step for step in await next_steps(members)] == [True, False]

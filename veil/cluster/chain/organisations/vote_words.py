@@ -25,7 +25,7 @@ from veil.cluster.chain.governance.upgrades import scheduled
 from veil.cluster.chain.organisations.accounts import names_for
 from veil.cluster.chain.organisations.vote_sentences import SENTENCES, WEAKENS
 from veil.cluster.chain.records import ASK_FREELY, organisation_role, role_id
-from veil.errors import NotFound, Refused, Untrusted
+from veil.errors import NotFound, Untrusted, VeilError
 from veil.model.store.readers import ProjectionReader
 from veil.model.store.weakening import raises_limit, weakened
 from veil.model.wire.codec import decode
@@ -71,7 +71,7 @@ class VoteReader:
     voters: Address | None = None
 
     async def words(self, *calls: ContractCall) -> VoteWords:
-        """Returns the words for the calls of one vote. Raises ChainUnavailable."""
+        """Returns the words for the calls of one vote. What cannot be checked is unreadable."""
         words = VoteWords()
         pending = [(call, 0) for call in calls]
         for _ in range(CALLS_MAX):
@@ -102,7 +102,7 @@ class VoteReader:
             if call.value_wei:
                 words.changes.append(f"{call.to} is sent {call.value_wei} wei")
             return await self._inner_calls(call.to, decoded)
-        except (Untrusted, NotFound, Refused) as error:
+        except VeilError as error:  # a proposer's contract can make a read fail in any way
             words.unreadable.append(error.message)
             return []
 
