@@ -1,6 +1,7 @@
 """What members read of a vote, and what they approve by its ID, on anvil."""
 
 from contextlib import closing
+from dataclasses import astuple
 from typing import Any
 from unittest.mock import Mock
 
@@ -174,3 +175,18 @@ async def test_code_that_answers_with_zeros_spoils_only_its_own_vote(members: Me
     await members.run("gamma", "policy down-signers 3")
     assert [bool(vote["unreadable"]) for vote in await members.run("beta", "organisation votes")] == [True, False]
     assert ["UNREADABLE" in step for step in await next_steps(members)] == [True, False]
+
+
+async def test_longer_periods_weaken_and_new_keys_need_their_command(members: Members) -> None:
+    alpha = members.founded["alpha"]
+    stake, bond, unbond_s, resolve_s = astuple(await alpha.chain.stake_terms())
+    for terms in ((stake, bond, unbond_s + 1, resolve_s), (stake, bond, unbond_s, resolve_s + 1)):
+        (risk,) = (await words_for(members, alpha.council.registry_call("setStakeTerms", terms))).weakens
+        assert "leaving takes longer" in risk
+
+    (problem,) = (await words_for(members, alpha.council.registry_call("activateEpoch", 2))).unreadable
+    assert "veil key activate" in problem
+    call = alpha.council.registry_call("publishEpoch", 1, b"d" * 32, (*[b"p" * 32] * 4, 3, 2))
+    await alpha.council.vote(call)
+    approving = ("organisation", "votes", "--approve", council.vote_id(call), *members.key("beta"))
+    await members.place.refused(3, "veil key publish", *approving)

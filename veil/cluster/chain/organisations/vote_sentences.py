@@ -96,16 +96,27 @@ WEAKENS = {
     "approveNodeOf": "one more machine gets replicas, and their Secrets",
     "expel": "a majority needs fewer organisations, and the expelled one's workloads end",
     "grantRole": "that account uses the role without a vote",
+    "leaveCluster": "a majority needs fewer organisations, and the leaving one's workloads end",
     "pause": "no member can change a workload meanwhile",
+    "reassignNode": "that account acts for the node",
+    "removeNode": "its replicas end, and an organisation ends with its last node",
+    "removeOwnNode": "its replicas end, and an organisation ends with its last node",
     "renameOrganisation": "commands that use the old name no longer mean this organisation",
+    "retireEpoch": "these keys never return: the next epoch's committee decides, and without one no committee does",
     "setAccess": "that account may get to read or change the namespace",
     "setCouncil": "that contract gets all powers of a majority",
     "setHomePeers": "these nodes read the namespace's Secrets",
     "setNamespaceOwner": "the present owner loses the namespace",
     "setNamespaceOwnerRole": "the present owner loses the namespace",
+    "setNodeLabels": "workloads that ask for these labels may go to that node, with their Secrets",
     "setOrganisationKey": "that account votes and signs for the organisation",
     "setRoleAdmin": "these holders give out the role without a vote",
     "setSeat": "that node votes for the organisation, and may hold its key share",
+    "setVote": "other organisations make a majority",
+    "slash": "a node with less than the least stake is not Active",
     "upgradeToAndCall": "new code can change every rule of the registry",
 }
 """What a function puts at risk whatever its arguments are."""
+
+CHECKED_BY = {"publishEpoch": "veil key publish", "activateEpoch": "veil key activate"}
+"""The command that votes for a function after checks that a person cannot make. Such a vote is not approved by its ID."""

@@ -23,7 +23,7 @@ from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.governance.timelock_queue import effects
 from veil.cluster.chain.governance.upgrades import scheduled
 from veil.cluster.chain.organisations.accounts import names_for
-from veil.cluster.chain.organisations.vote_sentences import SENTENCES, WEAKENS
+from veil.cluster.chain.organisations.vote_sentences import CHECKED_BY, SENTENCES, WEAKENS
 from veil.cluster.chain.records import ASK_FREELY, organisation_role, role_id
 from veil.errors import NotFound, Untrusted, VeilError
 from veil.model.store.readers import ProjectionReader
@@ -38,7 +38,8 @@ CALLS_MAX = 32
 
 _UNSET_POLICY = {"noticeSeconds": NOTICE_S, "channelStandby": False, "ownNodesFirst": False, "sealedByDefault": False}
 _FINALITIES = ("", "latest", "safe", "finalized")
-_STAKE_TERMS = ("the least stake in wei", "a dispute's bond in wei", "the unbonding period in s", "the time to decide in s")
+_PERIODS = ("the unbonding period in s", "the time to decide in s")
+_STAKE_TERMS = ("the least stake in wei", "a dispute's bond in wei", *_PERIODS)
 
 
 @dataclass(slots=True)
@@ -98,6 +99,8 @@ class VoteReader:
             sentence = SENTENCES[contract][decoded.name].format(**self._texts(decoded))
             if decoded.name in WEAKENS:
                 words.weakens.append(WEAKENS[decoded.name])
+            if decoded.name in CHECKED_BY:
+                words.unreadable.append(f"words cannot show that these keys are sound: {CHECKED_BY[decoded.name]} checks them")
             words.changes += await self._differences(words, call.to, decoded, sentence)
             if call.value_wei:
                 words.changes.append(f"{call.to} is sent {call.value_wei} wei")
@@ -143,6 +146,7 @@ class VoteReader:
                 old = dict(zip(_STAKE_TERMS, astuple(await self.chain.stake_terms()), strict=True))
                 new = dict(zip(_STAKE_TERMS, values["terms"], strict=True))
                 words.weakens += [name for name in old if new[name] < old[name]]
+                words.weakens += [f"{name}: leaving takes longer" for name in _PERIODS if new[name] > old[name]]
                 return _changes(old, new) or [sentence]
             case "setDownSigners":
                 signers = await self.chain.down_signers()

@@ -10,7 +10,7 @@ from eth_utils.abi import collapse_if_tuple
 from veil.cluster.chain import artifacts
 from veil.cluster.chain.contract import calldata
 from veil.cluster.chain.governance.call_text import decode_exactly
-from veil.cluster.chain.organisations.vote_sentences import REGISTRY, SENTENCES, WEAKENS
+from veil.cluster.chain.organisations.vote_sentences import REGISTRY, SENTENCES, VOTERS, WEAKENS
 from veil.errors import Untrusted
 
 
@@ -41,7 +41,11 @@ def test_sentences_name_only_arguments_that_the_function_has(contract: str) -> N
         types = [collapse_if_tuple(part) for part in functions[name]]
         data = keccak(f"{name}({','.join(types)})".encode())[:4] + encode(types, list(map(empty, functions[name])))
         assert sentence.format(**decode_exactly(data, contract).texts)
-    assert set(WEAKENS) <= set(REGISTRY)
+    assert set(WEAKENS) <= {*REGISTRY, *VOTERS}
+
+
+def test_what_takes_a_node_a_vote_or_keys_away_is_a_weakening() -> None:
+    assert {"removeNode", "leaveCluster", "retireEpoch", "slash", "reassignNode", "setNodeLabels", "setVote"} <= set(WEAKENS)
 
 
 POLICY = calldata("setClusterPolicy", b"policy")
