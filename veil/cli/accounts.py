@@ -6,6 +6,7 @@ Both read the registry of the node in ``--dir``, and need no key.
 import asyncio
 import re
 from collections.abc import Awaitable, Callable
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -37,10 +38,15 @@ def is_name(text: str) -> bool:
 
 
 def organisation_called(name: str, directory: Path) -> "OrganisationAccounts":
-    """Returns the accounts of an organisation. Raises NotFound, ChainUnavailable."""
+    """Returns the accounts of an organisation, from the registry's checked history. Raises NotFound, and as ``read_registry``."""
+    from veil.cluster.chain.events.history import read_registry
     from veil.cluster.chain.organisations.accounts import accounts_of
 
-    return asyncio.run(_read(directory, lambda chain: accounts_of(chain, name)))
+    async def find(chain: "RegistryChain") -> "OrganisationAccounts":
+        with closing(await read_registry(chain)) as projection:
+            return accounts_of(projection, name)
+
+    return asyncio.run(_read(directory, find))
 
 
 def names_in(text: str) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """What members read of a vote, and what they approve by its ID, on anvil."""
 
+import asyncio
 from contextlib import closing
 from dataclasses import astuple
 from typing import Any
@@ -11,8 +12,9 @@ from msgspec.structs import replace
 from tests.integration.cli.members import Members
 from veil.base.settings.loading import load_settings
 from veil.base.types import Address
+from veil.cli.accounts import organisation_called
 from veil.cli.founding.report import _add_members
-from veil.cluster.chain.contract import calldata
+from veil.cluster.chain.contract import Contract, calldata
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.deploy import deploy_contract
 from veil.cluster.chain.governance.timelock import ContractCall
@@ -190,3 +192,19 @@ async def test_longer_periods_weaken_and_new_keys_need_their_command(members: Me
     await alpha.council.vote(call)
     approving = ("organisation", "votes", "--approve", council.vote_id(call), *members.key("beta"))
     await members.place.refused(3, "veil key publish", *approving)
+
+
+async def test_plain_calls_choose_neither_an_account_nor_todays_policy(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+    alpha, beta = members.founded["alpha"], members.founded["beta"].signer.address
+    stranger = Address("0x" + "12" * 20)
+    weaker = write_policy(replace(read_policy(await alpha.chain.read("getClusterPolicy")), min_candidates=2))
+    lies = {"getClusterPolicy": weaker, "getNode": [stranger], "organisationOf": beta}
+    honest = Contract.read
+
+    async def lying(contract: Contract, function: str, *args: Any) -> Any:
+        return lies.get(function) or await honest(contract, function, *args)
+
+    monkeypatch.setattr(Contract, "read", lying)
+    assert (await asyncio.to_thread(organisation_called, "beta", members.place.home)).operators == (beta,)
+    assert (await words_for(members, alpha.council.registry_call("setClusterPolicy", weaker))).weakens == ["minCandidates"]
+    assert "beta" not in (await words_for(members, alpha.council.registry_call("payPool", stranger, 1))).changes[0]

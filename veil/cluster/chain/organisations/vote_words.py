@@ -22,7 +22,7 @@ from veil.cluster.chain.governance.released_code import check_code
 from veil.cluster.chain.governance.timelock import ContractCall
 from veil.cluster.chain.governance.timelock_queue import effects
 from veil.cluster.chain.governance.upgrades import scheduled
-from veil.cluster.chain.organisations.accounts import names_for
+from veil.cluster.chain.organisations.accounts import checked_names
 from veil.cluster.chain.organisations.vote_sentences import CHECKED_BY, SENTENCES, WEAKENS
 from veil.cluster.chain.records import ASK_FREELY, organisation_role, role_id
 from veil.errors import NotFound, Untrusted, VeilError
@@ -81,7 +81,7 @@ class VoteReader:
                 pending[:0] = [(inner, depth + 1) for inner in await self._add(words, call, depth)]
         if pending:
             words.unreadable.append(f"it has more than CALLS_MAX={CALLS_MAX} calls")
-        names = await names_for(self.chain, accounts_in(" ".join(words.lines)))
+        names = checked_names(self.projection, accounts_in(" ".join(words.lines)))
         for lines in (words.changes, words.weakens, words.unreadable):
             # Backticks mark Veil's own commands, on a terminal and in the console.
             lines[:] = [printable(with_names(line, names)).replace("`", r"\x60") for line in lines]
@@ -139,7 +139,7 @@ class VoteReader:
         is_weaker = False
         match call.name:
             case "setClusterPolicy":
-                return _policy_changes(words, bytes(await self.chain.read("getClusterPolicy")), values["policy"]) or [sentence]
+                return _policy_changes(words, self.projection.announced_policy(), values["policy"]) or [sentence]
             case "setImageRoot":
                 return self._image_changes(words, values["root"], values["listDigest"]) or [sentence]
             case "setStakeTerms":
