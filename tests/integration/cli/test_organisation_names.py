@@ -16,6 +16,7 @@ from veil.base.types import Generation
 from veil.cli.accounts import SIGNATURE, NamedAccounts
 from veil.cli.main import veil
 from veil.cluster.chain.records import organisation_role, role_address
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.host.datasets.site import DatasetFiles
 from veil.model.wire.objects import KINDS, object_id
 
@@ -123,3 +124,26 @@ async def test_a_dataset_is_opened_and_closed_by_name(members: Members) -> None:
     assert files.terms_of("heart").serves([role_address(organisation_role(members.founded["alpha"].signer.address))])
     await place.node("dataset", "withdraw", "heart", "alpha")
     assert not files.approvals.all()
+
+
+async def test_former_accounts_lose_rights_and_approvals_by_name(members: Members) -> None:
+    place, alpha, second = members.place, members.founded["alpha"], members.founded["second"].signer.address
+    await members.founded["beta"].chain.apply_object(KINDS["Namespace"], object_id("project", ""), Generation(0), b"")
+    (place.home / "datasets.yaml").write_text(f"datasets: {{heart: {{path: {place.root}/heart, contact: office, owners: []}}}}")
+    (peer,) = [peer for peer in await alpha.chain.read("nodesOf", alpha.signer.address) if peer != alpha.identity.peer_id]
+    await alpha.chain.remove_own_node(alpha.signer.address, peer)
+    former_key, key = LocalSigner.generate(), LocalSigner.generate()
+    for name, signer, offering in (("former", former_key, "alpha"), ("present", key, "former")):
+        await place.chain.fund(signer.address)
+        signer.save(place.root / name)
+        await members.run(offering, f"organisation set-key alpha {signer.address}")
+        await members.run(name, f"organisation set-key alpha {signer.address}")
+    gamma = members.founded["gamma"].signer.address
+    for account in (second, former_key.address, gamma):
+        await members.run("beta", f"namespace rights grant project {account} view")
+        await place.node("dataset", "approve", "heart", "--owner", account)
+
+    await members.run("beta", "namespace rights revoke project alpha view")
+    assert (await place.node("namespace", "rights", "list", "project"))["rights"] == {gamma: ["view"]}
+    await place.node("dataset", "withdraw", "heart", "alpha")
+    assert [approval.owner for approval in DatasetFiles(place.home, None).approvals.all()] == [gamma.lower()]

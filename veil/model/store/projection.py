@@ -511,6 +511,10 @@ class Projection:
         row = self._once(ORGANISATIONS.name, account, lambda: self._tables.read(ORGANISATIONS, account))
         return Address(row[1]) if row else account
 
+    def enrolled(self, organisation: Address) -> list[Address]:
+        """Returns the accounts that :meth:`organisation_of` gives ``organisation`` for, also former keys and nodes' accounts."""
+        return sorted(Address(row[0]) for row in self._tables.scan(ORGANISATIONS, "organisation = ?", organisation))
+
     def organisations(self) -> tuple[OrganisationRow, ...]:
         """Returns one record for each organisation and witness, oldest first.
 

@@ -26,13 +26,15 @@ class OrganisationAccounts:
     key: Address
     operators: tuple[Address, ...]
     """The accounts of its member nodes."""
+    enrolled: tuple[Address, ...]
+    """The accounts that count as the organisation, also its former keys and those of its former nodes."""
     owner: Address
     """What owns its namespaces: in a founded cluster the address of its role, and elsewhere its key."""
 
     @property
     def all(self) -> tuple[Address, ...]:
         """Returns the accounts that can sign, each once."""
-        return tuple(dict.fromkeys((self.key, *self.operators, self.id)))
+        return tuple(dict.fromkeys((self.key, *self.operators, self.id, *self.enrolled)))
 
 
 def accounts_of(projection: Projection, name: str) -> OrganisationAccounts:
@@ -43,7 +45,8 @@ def accounts_of(projection: Projection, name: str) -> OrganisationAccounts:
         raise NotFound(f"{name!r} is not an account, and no organisation has this name", hint=hint)
     operators = [node.operator for node in projection.members().values() if node.organisation == row.id]
     owner = role_address(organisation_role(row.id)) if projection.council() else row.key
-    return OrganisationAccounts(id=row.id, key=row.key, operators=tuple(dict.fromkeys(operators)), owner=owner)
+    enrolled = tuple(projection.enrolled(row.id))
+    return OrganisationAccounts(id=row.id, key=row.key, operators=tuple(dict.fromkeys(operators)), enrolled=enrolled, owner=owner)
 
 
 def checked_names(projection: ProjectionReader, accounts: Collection[str]) -> dict[str, str]:
