@@ -147,3 +147,21 @@ async def test_former_accounts_lose_rights_and_approvals_by_name(members: Member
     assert (await place.node("namespace", "rights", "list", "project"))["rights"] == {gamma: ["view"]}
     await place.node("dataset", "withdraw", "heart", "alpha")
     assert [approval.owner for approval in DatasetFiles(place.home, None).approvals.all()] == [gamma.lower()]
+
+
+async def test_a_role_is_taken_from_the_account_that_holds_it(members: Members) -> None:
+    first, second = (members.founded[name].signer.address for name in ("alpha", "second"))
+
+    async def change(line: str) -> Any:
+        for name in ("alpha", "beta"):
+            await members.run(name, f"registry role {line}")
+        return await members.run("alpha", f"registry role {line} --execute")
+
+    revoking = ("registry", "role", "revoke", "REQUESTER", "alpha", *members.key("beta"))
+    await members.place.refused(1, "no account of that organisation", *revoking)
+    await change(f"grant REQUESTER {second}")
+    await change("grant REQUESTER alpha")
+    await members.place.refused(1, second, *revoking)
+    await change(f"revoke REQUESTER {first}")
+    assert (await change("revoke REQUESTER alpha"))["account"] == second
+    assert not await members.founded["alpha"].chain.has_role("REQUESTER", second)

@@ -5,12 +5,13 @@ A change to a role that the timelock administers is scheduled, and executed afte
 
 import asyncio
 import json
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.accounts import ACCOUNT
+from veil.cli.accounts import ACCOUNT, NamedAccounts
 from veil.cli.registry.administration import (
     allow_unused_option,
     change_fields,
@@ -24,9 +25,14 @@ from veil.cli.registry.administration import (
     show_change,
 )
 from veil.client.command_line.groups import CommandGroup
+from veil.errors import Conflict, NotFound
 
 if TYPE_CHECKING:
     from veil.base.types import Address
+    from veil.cluster.chain.client import RegistryChain
+
+HOLDER: "NamedAccounts[Address | tuple[Address, ...]]" = NamedAccounts(lambda accounts: accounts.all, lambda account: account)
+"""A name gives all accounts of the organisation, among which :func:`_holder` finds the one that has the role."""
 
 
 @click.group(cls=CommandGroup, short_help="show, grant and revoke roles")
@@ -72,22 +78,48 @@ def grant(name: str, account: "Address", execute: bool, output: str, keystore: "
 
 @role.command(short_help="take a role from an account")
 @click.argument("name", metavar="ROLE")
-@click.argument("account", type=ACCOUNT)
+@click.argument("account", type=HOLDER)
 @execute_option
 @output_option
 @keystore_option
 @directory_option
-def revoke(name: str, account: "Address", execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock."""
+def revoke(
+    name: str,
+    account: "Address | tuple[Address, ...]",
+    execute: bool,
+    output: str,
+    keystore: "Path | str | None",
+    directory: Path,
+) -> None:
+    """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock.
+
+    An organisation's name stands for its one account that holds ROLE.
+    """
     show_change(asyncio.run(_change(name, account, False, execute, keystore, directory)), output)
 
 
+async def _holder(chain: "RegistryChain", name: str, accounts: "tuple[Address, ...]") -> "Address":
+    """Returns the only one of ``accounts`` that holds the role. Raises NotFound, Conflict."""
+    from veil.cluster.chain.events.history import read_registry
+    from veil.cluster.chain.records import role_id
+
+    with closing(await read_registry(chain)) as projection:
+        holders = [holder for holder in projection.roles().get(role_id(name), []) if holder in accounts]
+    if not holders:
+        raise NotFound(f"no account of that organisation holds {name}", hint="see `veil registry role list`")
+    if len(holders) > 1:
+        raise Conflict(f"several accounts of that organisation hold {name}: {', '.join(holders)}", hint="revoke it from each")
+    return holders[0]
+
+
 async def _change(
-    name: str, account: "Address", held: bool, execute: bool, keystore: "Path | str | None", directory: Path
+    name: str, account: "Address | tuple[Address, ...]", held: bool, execute: bool, keystore: "Path | str | None", directory: Path
 ) -> dict[str, Any]:
     from veil.cluster.chain.governance.upgrades import change_role
 
     async with registry(directory, keystore) as chain:
+        if isinstance(account, tuple):
+            account = await _holder(chain, name, account)
         if held and not execute:
             await check_used(chain.endpoints, account)
         operation = await change_role(chain, name, account, held=held, execute=execute)
