@@ -4,7 +4,7 @@ import asyncio
 from contextlib import closing
 from dataclasses import astuple
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from msgspec.structs import replace
@@ -26,7 +26,7 @@ from veil.model.wire.codec import canonical, encode
 from veil.model.wire.images import ImageList
 from veil.model.wire.policy import read_policy, write_policy
 from veil.model.wire.signers import TrustedSigner
-from veil.node.founding.report import empty_report
+from veil.node.founding.report import VOTE_TEXT_MAX, VOTES_SHOWN_MAX, empty_report
 from veil.node.founding.votes import vote_reader
 from veil.node.ports.council import CouncilVote
 
@@ -133,7 +133,8 @@ async def test_an_unreadable_vote_says_so_and_is_not_approved(members: Members) 
         await place.refused(3, problem, "organisation", "votes", "--approve", council.vote_id(call), *members.key("beta"))
         assert len((await alpha.council.tally(call)).votes) == 1
     assert (await place.veil("organisation", "votes", "--dir", str(place.home))).out.count("\n  UNREADABLE: ") == len(calls)
-    assert [("UNREADABLE" in step, "--approve" in step) for step in await next_steps(members)] == [(True, False)] * len(calls)
+    steps = (await next_steps(members))[:-1]
+    assert [("UNREADABLE" in step, "--approve" in step) for step in steps] == [(True, False)] * VOTES_SHOWN_MAX
 
 
 async def test_a_call_that_took_the_id_of_another_is_not_approved(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -208,3 +209,18 @@ async def test_plain_calls_choose_neither_an_account_nor_todays_policy(members: 
     assert (await asyncio.to_thread(organisation_called, "beta", members.place.home)).operators == (beta,)
     assert (await words_for(members, alpha.council.registry_call("setClusterPolicy", weaker))).weakens == ["minCandidates"]
     assert "beta" not in (await words_for(members, alpha.council.registry_call("payPool", stranger, 1))).changes[0]
+
+
+async def test_status_shows_a_few_votes_of_each_organisation_and_cuts_long_ones(members: Members) -> None:
+    gamma = members.founded["gamma"]
+    signer = TrustedSigner(name="ci", key="k" * 2 * VOTE_TEXT_MAX)
+    policy = replace(read_policy(await gamma.chain.read("getClusterPolicy")), signers=(signer,))
+    await members.founded["alpha"].council.vote(gamma.council.registry_call("setClusterPolicy", encode(policy)))
+    for count in range(VOTES_SHOWN_MAX + 2):
+        await gamma.council.vote(gamma.council.registry_call("setDownSigners", count))
+    with patch.object(council.Council, "tally", autospec=True, side_effect=council.Council.tally) as tally:
+        long, *steps, more = await next_steps(members)
+    assert (len(steps), tally.call_count) == (VOTES_SHOWN_MAX, VOTES_SHOWN_MAX + 1)
+    assert "up to 2 more" in more
+    assert ("alpha proposes" in long, len(long) < 2 * VOTE_TEXT_MAX, "--approve" in long) == (True, True, False)
+    assert len(await members.run("beta", "organisation votes")) == VOTES_SHOWN_MAX + 3

@@ -68,7 +68,7 @@ async def _add_members(directory: Path, report: Obj) -> None:
         if (council := await council_of(chain)) is not None:
             add_invitations(report, projection, await council.invitations())
             if not reads_through_seats(directory):  # a small member has no vote
-                await add_votes(report, vote_reader(chain, projection, directory), await council.tallies())
+                await add_votes(report, vote_reader(chain, projection, directory), council)
 
 
 async def _add_keys(directory: Path, report: Obj) -> None:

@@ -7,7 +7,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import Obj, PeerId
 from veil.cluster.chain.contract import calldata
 from veil.cluster.chain.governance.call_text import function_name
-from veil.cluster.chain.organisations.council import CallVotes, Invitation, vote_id
+from veil.cluster.chain.organisations.council import CallVotes, Council, Invitation, vote_id
 from veil.cluster.chain.organisations.vote_words import VoteReader
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.programs.user import ROOT_WARNING, runs_as_root
@@ -17,6 +17,12 @@ from veil.model.wire.compatibility import DIVIDED_POWER, WORK_AT_HOME
 from veil.model.wire.peers.key_renewal import FOUNDERS_MIN
 from veil.model.wire.policy import least_version_in, names_channel
 from veil.node.founding.survival import ClusterMachine, borne_losses, second_machine_helps, survival, witness_helps
+
+VOTES_SHOWN_MAX = 5
+"""How many votes of one organisation a report shows. A member can cast any number, and each costs requests to the chain."""
+
+VOTE_TEXT_MAX = 400
+"""How many characters of a vote's words a report shows."""
 
 
 def empty_report(cluster: str, founders: int) -> Obj:
@@ -119,17 +125,28 @@ def add_invitations(report: Obj, projection: ProjectionReader, invitations: Sequ
         report["next"].append(f"all members, to begin with {fewer} organisations {when}: `{command}` on their first machines")
 
 
-async def add_votes(report: Obj, reader: VoteReader, tallies: Sequence[CallVotes]) -> None:
-    """Adds a next step for each vote that waits, with all its words. Call :func:`add_members` first."""
+async def add_votes(report: Obj, reader: VoteReader, council: Council) -> None:
+    """Adds a next step for the newest votes that wait. Call :func:`add_members` first.
+
+    A step offers ``--approve`` only if it has all the vote's words.
+    """
+    tallies, left_out = await council.newest_tallies(VOTES_SHOWN_MAX)
     names = {organisation["id"]: organisation["name"] for organisation in report["organisations"]}
     for tally in tallies:
         if report["founders"] and _renews_keys(tally, reader.projection):
             continue
         words = await reader.words(tally.call)
         who = ", ".join(name for voter, name in names.items() if voter not in tally.votes) or "any member"
-        command = "veil organisation votes" + f" --approve {vote_id(tally.call)}" * (not words.unreadable)
-        proposal = f"{names.get(tally.proposer, tally.proposer)} proposes: {'; '.join(words.lines)}"
+        text = "; ".join(words.lines)
+        command = "veil organisation votes"
+        if len(text) > VOTE_TEXT_MAX:
+            text = f"{text[:VOTE_TEXT_MAX]}…"
+        elif not words.unreadable:
+            command += f" --approve {vote_id(tally.call)}"
+        proposal = f"{names.get(tally.proposer, tally.proposer)} proposes: {text}"
         report["next"].append(f"{who}: {proposal}. `{command}` ({len(tally.votes)} of {tally.needed} votes so far)")
+    if left_out:
+        report["next"].append(f"any member: `veil organisation votes` lists up to {left_out} more")
 
 
 def _renews_keys(tally: CallVotes, projection: ProjectionReader) -> bool:

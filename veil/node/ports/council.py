@@ -26,7 +26,7 @@ class CouncilVote:
     async def add_votes(self, report: Obj, council: Address, projection: ProjectionReader) -> None:
         """Adds the votes that wait to the next steps of ``report``."""
         reader = vote_reader(self._chain, projection, self._directory)
-        await add_votes(report, reader, await Council(self._chain, council).tallies())
+        await add_votes(report, reader, Council(self._chain, council))
 
     async def voter(self, council: Address) -> Address | None:
         """Returns the organisation for which this node votes."""

@@ -206,6 +206,23 @@ class Council:
 
     async def tallies(self) -> list[CallVotes]:
         """Returns the calls that have votes now, oldest first."""
+        return await self._tallied(await self._voters())
+
+    async def newest_tallies(self, per_voter: int) -> tuple[list[CallVotes], int]:
+        """Returns :meth:`tallies` for each organisation's newest calls, and how many more calls may have votes.
+
+        A call counts for each of its voters, so that no member can hide another's call by voting for it first.
+        """
+        voters = {call: in_order for call, in_order in (await self._voters()).items() if in_order}
+        calls_by_voter: dict[Address, list[ContractCall]] = {}
+        for call, in_order in voters.items():
+            for voter in set(in_order):
+                calls_by_voter.setdefault(voter, []).append(call)
+        newest = {call for calls in calls_by_voter.values() for call in calls[-per_voter:]}
+        return await self._tallied({call: voters[call] for call in voters if call in newest}), len(voters) - len(newest)
+
+    async def _voters(self) -> dict[ContractCall, list[Address]]:
+        """Returns the calls of the last ``VOTE_S``, each with the organisations that have voted since it was last made."""
         reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
         newest = await reader.newest_block()
         first = await reader.first_block_within(VOTE_S, self._chain.deploy_block, newest)
@@ -216,6 +233,9 @@ class Council:
             in_order = voters.setdefault(_voted_call(log), [])
             if log.block > made_in.get(log.topics[1], -1):
                 in_order.append(Address(to_checksum_address(log.topics[2][12:])))
+        return voters
+
+    async def _tallied(self, voters: dict[ContractCall, list[Address]]) -> list[CallVotes]:
         tallies = []
         for call, in_order in voters.items():
             tally = await self.tally(call)
