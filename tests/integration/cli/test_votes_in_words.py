@@ -1,6 +1,7 @@
 """What members read of a vote, and what they approve by its ID, on anvil."""
 
 import asyncio
+import io
 from contextlib import closing
 from dataclasses import astuple
 from typing import Any
@@ -83,8 +84,8 @@ async def test_the_proposer_is_the_first_voter_of_this_round_and_old_votes_end(m
     assert (vote["proposer"], vote["votes"]) == ("gamma", ["alpha", "gamma"])
 
     approving = ("organisation", "votes", "--approve", vote["id"], "--dir", str(members.place.home))
-    assert (await members.place.veil(*approving, *members.key("alpha"))).out.startswith("2 of 3 votes for:\n  marking")
-    assert (await members.place.veil(*approving, *members.key("beta"))).out.startswith("the vote has passed:\n  marking")
+    assert (await members.place.veil(*approving, *members.key("alpha"))).out.startswith("2 of 3 votes")
+    assert (await members.place.veil(*approving, *members.key("beta"))).out == "the vote has passed\n"
 
 
 async def test_commands_are_put_into_words_also_inside_the_timelock(members: Members) -> None:
@@ -224,3 +225,20 @@ async def test_status_shows_a_few_votes_of_each_organisation_and_cuts_long_ones(
     assert "up to 2 more" in more
     assert ("alpha proposes" in long, len(long) < 2 * VOTE_TEXT_MAX, "--approve" in long) == (True, True, False)
     assert len(await members.run("beta", "organisation votes")) == VOTES_SHOWN_MAX + 3
+
+
+async def test_a_terminal_shows_the_words_and_asks_before_a_weakening(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def approve(line: str, answer: str) -> tuple[bool, str]:
+        vote = await members.run("alpha", line)
+        terminal = io.StringIO(answer)
+        monkeypatch.setattr(terminal, "isatty", lambda: True)
+        monkeypatch.setattr("sys.stdin", terminal)
+        approving = ("organisation", "votes", "--approve", vote["id"], "--dir", str(members.place.home))
+        code, _, err = await members.place.veil(*approving, *members.key("beta"))
+        return code == 0, err
+
+    is_approved, err = await approve("organisation expel gamma", "n\n")
+    assert (is_approved, "gamma" in await members.listed()) == (False, True)
+    assert err.index("WEAKENS") < err.index("Approve it")
+    assert (await approve("policy down-signers 3", ""))[0]
+    assert (await approve("policy down-signers 1", "y\n"))[0]

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -68,7 +69,7 @@ def list_(output: str, directory: Path) -> None:
 def votes(approve: str | None, withdraw: str | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Show what waits for votes in a founded cluster: who proposes it, how it differs from today, and what it weakens.
 
-    A vote with a line UNREADABLE cannot be approved by its ID.
+    A vote with a line UNREADABLE cannot be approved by its ID. On a terminal, --approve asks first if the vote weakens anything.
     """
     if approve is not None and withdraw is not None:
         raise ConfigInvalid("--approve and --withdraw exclude each other", hint="give one of them")
@@ -117,8 +118,7 @@ async def _votes(withdraw: str | None, keystore: Path | str | None, directory: P
 
 
 async def _approve(wanted_id: str, output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Votes for the very bytes that it has put into words, and prints these."""
-    from veil.cluster.chain.organisations.voting import VotesMissing
+    """Prints a vote's words, and then votes for the very bytes that they come from."""
     from veil.node.founding.votes import vote_reader
 
     async with registry_read(directory, keystore) as (chain, projection):
@@ -130,14 +130,17 @@ async def _approve(wanted_id: str, output: str, keystore: Path | str | None, dir
                 f"the vote {wanted_id} is UNREADABLE, so nothing was approved: {'; '.join(words.unreadable)}",
                 hint="if you agree, ask its proposer for the command and run that; a later release may also read it",
             )
+        click.echo("\n  ".join([f"the vote {wanted_id}:", *words.lines]), err=True)
+        if words.weakens and sys.stdin.isatty():
+            click.confirm("Approve it, with what it weakens?", abort=True, err=True)
         tally = await council.vote(tally.call)
         if output == "json":
             state = "Voted" if tally.made is None else "Done"
             click.echo(json.dumps([{"state": state, **tally_fields(tally, projection.organisations(), words)}], indent=2))
         elif tally.made is None:
-            raise VotesMissing(tally)
+            click.echo(f"{len(tally.votes)} of {tally.needed} votes: nothing has changed yet")
         else:
-            click.echo("\n  ".join(["the vote has passed:", *words.lines]))
+            click.echo("the vote has passed")
 
 
 @organisation.command(short_help="remove an organisation and its nodes")
