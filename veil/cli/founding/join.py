@@ -25,7 +25,12 @@ CONFIRM = "Has a member whom you know told you by telephone that the six words m
 # Many arguments: click passes one for each option.
 @click.command(epilog=examples({"join with the line from the mail": "veil join veil1… --address veil.lab.example"}))
 @click.argument("invitation", nargs=-1)
-@click.option("--yes", is_flag=True, help="do not ask whether the words matched: you trust the way by which the invitation came")
+@click.option(
+    "--yes",
+    is_flag=True,
+    help="do not ask whether the words matched: you trust the way by which the invitation came. "
+    "Every organisation may then run your workloads",
+)
 @machine_options
 @output_option
 @file_errors()

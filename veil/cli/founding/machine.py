@@ -23,7 +23,7 @@ from veil.cli.dev_cluster.steps import Steps
 from veil.cli.diagnosis.local_checks import runtime_findings
 from veil.cli.founding.questions import is_attended
 from veil.cli.founding.report import own_node, unmet
-from veil.cli.founding.trust import ask_trusted
+from veil.cli.founding.trust import ask_trusted, print_trusted
 from veil.cli.node_backup.restoring import is_half_restored
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
@@ -287,11 +287,14 @@ class NewMachine:
         Only the Namespace keeps the answer, so a run that ends before that exists asks again.
         """
         name = self.answers.organisation
-        if self.kind is JoinKind.NODE or not self.asks or not is_attended():
+        if self.kind is JoinKind.NODE:
             return []
         async with administration.registry(self.directory, None) as chain:
             owner, _ = await chain.read("ownerOf", namespace_id(name))
             if owner != NOWHERE:
+                return []
+            if not self.asks or not is_attended():
+                print_trusted(name, [])
                 return []
             members = [row.name for row in await read_organisations(chain) if row.name and not row.witness]
         return ask_trusted(name, members)

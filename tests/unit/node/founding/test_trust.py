@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from unittest.mock import AsyncMock, MagicMock, Mock
 
+import click
 import pytest
 from msgspec.structs import replace
 
@@ -63,8 +64,16 @@ async def test_the_namespace_lists_the_answer_and_its_owner(founding: Founding, 
 
 
 @pytest.mark.parametrize("typed", [None, "", "\n", "all\n"])
-async def test_without_a_terminal_or_an_answer_it_has_no_list(founding: Founding, typed: str | None) -> None:
+async def test_without_a_terminal_or_an_answer_it_has_no_list(
+    founding: Founding, typed: str | None, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert await founding.run(typed) == [{}]
+    assert "every organisation may run your workloads" in capsys.readouterr().err
+
+
+async def test_the_end_of_input_after_a_wrong_answer_aborts(founding: Founding) -> None:
+    with pytest.raises(click.Abort):
+        await founding.run("clinik\n")
 
 
 @pytest.mark.parametrize("wrong", ["clinik", "notary", "all, lab", ", ".join(MANY)])
