@@ -188,8 +188,9 @@ async def test_longer_periods_weaken_and_new_keys_need_their_command(members: Me
         (risk,) = (await words_for(members, alpha.council.registry_call("setStakeTerms", terms))).weakens
         assert "leaving takes longer" in risk
 
-    (problem,) = (await words_for(members, alpha.council.registry_call("activateEpoch", 2))).unreadable
-    assert "veil key activate" in problem
+    for verb in ("activate", "retire"):
+        (problem,) = (await words_for(members, alpha.council.registry_call(f"{verb}Epoch", 2))).unreadable
+        assert f"veil key {verb}" in problem
     call = alpha.council.registry_call("publishEpoch", 1, b"d" * 32, (*[b"p" * 32] * 4, 3, 2))
     await alpha.council.vote(call)
     approving = ("organisation", "votes", "--approve", council.vote_id(call), *members.key("beta"))

@@ -118,5 +118,5 @@ WEAKENS = {
 }
 """What a function puts at risk whatever its arguments are."""
 
-CHECKED_BY = {"publishEpoch": "veil key publish", "activateEpoch": "veil key activate"}
+CHECKED_BY = {"publishEpoch": "veil key publish", "activateEpoch": "veil key activate", "retireEpoch": "veil key retire"}
 """The command that votes for a function after checks that a person cannot make. Such a vote is not approved by its ID."""

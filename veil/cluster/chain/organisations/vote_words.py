@@ -100,7 +100,7 @@ class VoteReader:
             if decoded.name in WEAKENS:
                 words.weakens.append(WEAKENS[decoded.name])
             if decoded.name in CHECKED_BY:
-                words.unreadable.append(f"words cannot show that these keys are sound: {CHECKED_BY[decoded.name]} checks them")
+                words.unreadable.append(f"words cannot show that the next keys are sound: {CHECKED_BY[decoded.name]} checks them")
             words.changes += await self._differences(words, call.to, decoded, sentence)
             if call.value_wei:
                 words.changes.append(f"{call.to} is sent {call.value_wei} wei")
