@@ -146,3 +146,25 @@ async def test_only_the_removal_of_the_table_in_force_is_reported(lan: Company) 
         await removals.next()
     removals.close()
     assert heard == [False, False, True]
+
+
+@pytest.mark.parametrize("is_bridged", [False, True], ids=["link", "bridge"])
+@pytest.mark.parametrize(
+    ("change", "mtu"),
+    [
+        ("link set eth0 mtu 1400", 1400),
+        ("route change default dev eth0 mtu 1380", 1380),
+        ("link set eth0 mtu 9000", 1500),
+        ("route delete default", 1500),
+    ],
+)
+async def test_a_pod_gets_the_mtu_of_the_way_out(
+    networks: Networks, monkeypatch: pytest.MonkeyPatch, change: str, mtu: int, is_bridged: bool
+) -> None:
+    run("ip", *change.split())
+    if is_bridged:
+        monkeypatch.setattr("veil.host.runtime.machine.nft.PROGRAM", "no-such-program")
+    await networks.prepare(Network(home=networks.home("web"), namespace="a", names=("web-0", "web"), own=True))
+
+    with at(networks.home("web") / NAMESPACE).inside():
+        assert json.loads(run("ip", "-j", "link", "show", "eth0"))[0]["mtu"] == mtu

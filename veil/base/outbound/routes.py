@@ -1,6 +1,6 @@
 """Reads where this machine's packets go, from the kernel's tables of routes.
 
-Source: proc(5), rtnetlink(7), netdevice(7).
+Source: proc(5), rtnetlink(7), netdevice(7), ip(7).
 """
 
 import fcntl
@@ -15,7 +15,12 @@ from typing import NamedTuple
 ROUTES = Path("/proc/net/route")
 IPV6_ROUTES = Path("/proc/net/ipv6_route")
 LOOPBACK = "127.0.0.1"
+ETHERNET_MTU = 1500
 
+_FAR_AWAY = ("203.0.113.1", 9)
+"""An address that RFC 5737 keeps for examples, so that the default route leads to it."""
+
+_IP_MTU = 14
 _SIOCGIFADDR = 0x8915
 _RTF_GATEWAY = 0x2
 _RTF_CACHE = 0x1000000
@@ -73,3 +78,16 @@ def address_of(interface: str) -> str:
             return socket.inet_ntoa(fcntl.ioctl(any_socket, _SIOCGIFADDR, request)[20:24])
         except OSError:
             return LOOPBACK
+
+
+def outward_mtu() -> int:
+    """Returns the MTU of this machine's way out, and at most ETHERNET_MTU. Sends nothing.
+
+    The kernel chooses the route, so a VPN's own table and a route's own MTU count too.
+    """
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
+        try:
+            any_socket.connect(_FAR_AWAY)
+            return min(any_socket.getsockopt(socket.IPPROTO_IP, _IP_MTU), ETHERNET_MTU)
+        except OSError:
+            return ETHERNET_MTU

@@ -20,6 +20,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+from veil.base.outbound.routes import outward_mtu
 from veil.base.processes import subprocesses
 from veil.errors import ContainerFailed, NotFound
 from veil.host.runtime.machine.leases import INTERFACE, Leases
@@ -114,6 +115,8 @@ class Plugins:
         result: Mapping[str, Any] | None,
     ) -> dict[str, Any] | None:
         configuration = {**self._configurations[plugin], "type": plugin, "cniVersion": VERSION, "name": self._name}
+        if plugin == "bridge":
+            configuration["mtu"] = outward_mtu()
         if plugin == "portmap":
             listed = [
                 {"hostPort": port.host_port, "containerPort": port.container_port, "protocol": port.protocol} for port in ports

@@ -16,6 +16,7 @@ from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any
 
+from veil.base.outbound.routes import outward_mtu
 from veil.errors import ContainerFailed
 from veil.host.runtime.machine.cni import VERSION, Attachment
 from veil.host.runtime.machine.forwarding import forward_packets, ignore_routers, lead_localhost
@@ -37,6 +38,7 @@ _DELETE_ADDRESS = 21
 _NEW_ROUTE = 24
 _IFLA_ADDRESS = 1
 _IFLA_IFNAME = 3
+_IFLA_MTU = 4
 _IFLA_LINKINFO = 18
 _IFLA_NET_NS_FD = 28
 _IFLA_NUM_TX_QUEUES = 31
@@ -132,7 +134,7 @@ class Links:
             in_namespace(namespace, _route_socket) as inside,
             namespace.open("rb", buffering=0) as opened,
         ):
-            outer = _index(ask(machine, _pair(name, opened.fileno()), _get_link_request(name)))
+            outer = _index(ask(machine, _pair(name, opened.fileno(), outward_mtu()), _get_link_request(name)))
             ignore_routers(name)
             if has_ports:
                 lead_localhost(name)
@@ -203,7 +205,7 @@ def _index(answers: Sequence[NetlinkMessage]) -> int:
     return int(_LINK.unpack_from(answers[0].body)[0])
 
 
-def _pair(name: str, namespace: int) -> NetlinkMessage:
+def _pair(name: str, namespace: int, mtu: int) -> NetlinkMessage:
     """Returns the request that makes a veth pair.
 
     Each end has the one queue that it uses; the kernel would make one for each processor, and wait while it takes them away.
@@ -211,11 +213,11 @@ def _pair(name: str, namespace: int) -> NetlinkMessage:
     The machine's end is given its hardware address, because udev replaces one that the kernel chose, perhaps after the container
     has learnt it. It is given a random index too: a container can read that, and the kernel's would count the machine's links.
     """
-    queues = attribute(_IFLA_NUM_TX_QUEUES, 1) + attribute(_IFLA_NUM_RX_QUEUES, 1)
-    peer = attribute(_VETH_INFO_PEER, _pack_link(INTERFACE) + queues + attribute(_IFLA_NET_NS_FD, namespace))
+    sizes = attribute(_IFLA_NUM_TX_QUEUES, 1) + attribute(_IFLA_NUM_RX_QUEUES, 1) + attribute(_IFLA_MTU, mtu)
+    peer = attribute(_VETH_INFO_PEER, _pack_link(INTERFACE) + sizes + attribute(_IFLA_NET_NS_FD, namespace))
     kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, "veth") + attribute(_IFLA_INFO_DATA, peer))
     hardware = attribute(_IFLA_ADDRESS, b"\x02" + secrets.token_bytes(5))
-    return NetlinkMessage(_NEW_LINK, _pack_link(name, secrets.choice(_INDEXES)) + queues + hardware + kind, ACK | CREATE_NEW)
+    return NetlinkMessage(_NEW_LINK, _pack_link(name, secrets.choice(_INDEXES)) + sizes + hardware + kind, ACK | CREATE_NEW)
 
 
 def _up(index: int) -> NetlinkMessage:
