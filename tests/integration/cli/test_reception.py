@@ -10,26 +10,18 @@ from msgspec.structs import replace
 
 from tests.integration.chain.organisations.founded import founded_on
 from tests.integration.cli.registry_place import Place
-from tests.unit.node.founding.lines import LINE
-from veil.base.identity import Identity
+from tests.unit.node.founding.lines import LINE, request_for
 from veil.base.types import SystemClock
 from veil.cluster.chain.governance.upgrades import now_s_of
 from veil.cluster.chain.organisations.council import council_of
-from veil.cluster.chain.organisations.requests import JoinRequest, sign_request
-from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.errors import NodeUnavailable, Refused, Untrusted
 from veil.host.services.encryption import certificate_of
 from veil.model.wire.codec import sha256
 from veil.node.founding import reception
-from veil.node.founding.invitation import InvitationLine, keep_line
+from veil.node.founding.invitation import keep_line
 from veil.node.founding.reception import Reception, ask_inviter
 
 pytestmark = pytest.mark.chain
-
-
-async def request_for(line: InvitationLine) -> JoinRequest:
-    keys = {"ticket": line.ticket, "identity": Identity.generate(), "account": LocalSigner.generate()}
-    return await sign_request(line.terms, host="192.0.2.1", **keys)
 
 
 async def test_an_invitation_asks_once(place: Place, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

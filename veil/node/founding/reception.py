@@ -5,6 +5,7 @@ while it keeps an invitation. The invitation pins the port's certificate.
 """
 
 import asyncio
+import errno
 import socket
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
@@ -17,6 +18,7 @@ from msgspec import Meta, structs
 from yarl import URL
 
 from veil.base.identity import Identity
+from veil.base.outbound.proxies import proxy_for
 from veil.base.output.printable import printable
 from veil.base.types import Address, Clock
 from veil.cluster.chain.organisations.council import Council
@@ -34,6 +36,7 @@ from veil.node.founding.invitation import InvitationLine, Name, SmallLine, kept_
 
 PORT = 4004
 PATH = "/join"
+CONNECT_S = 10.0
 ANSWER_S = 90.0
 ANSWER_MAX_BYTES = 1 << 16
 ASK_AGAIN = "call the inviter. Only if this machine was never admitted: remove its directory, and join with a new invitation"
@@ -155,7 +158,7 @@ async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgres
     """Sends the request, which can be repeated. Raises Refused, Untrusted, NodeUnavailable."""
     url = URL.build(scheme="https", host=line.host, port=PORT, path=PATH)
     body = b""
-    timeout = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10)
+    timeout = aiohttp.ClientTimeout(ANSWER_S, sock_connect=CONNECT_S)
     fingerprint = aiohttp.Fingerprint(line.certificate)
     try:
         async with (
@@ -167,10 +170,28 @@ async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgres
     except aiohttp.ServerFingerprintMismatch as error:
         raise Untrusted(f"another machine than the inviter's answers at {line.host}", hint="call the inviter") from error
     except (aiohttp.ClientError, OSError) as error:
-        raise NodeUnavailable(f"{line.host} does not answer at port {PORT}: its node has to run, with that port open") from error
+        raise NodeUnavailable(_why_unreachable(url, error)) from error
     if answer.status == HTTPStatus.OK:
         return decode_one_of(body, JoinProgress, SmallJoinProgress)
     message = printable(body.decode(errors="replace"))
     if answer.status == HTTPStatus.FORBIDDEN:
         raise Refused(f"the inviter refuses: {message}", hint=ASK_AGAIN)
     raise NodeUnavailable(message)
+
+
+def _why_unreachable(url: URL, error: Exception) -> str:
+    """Says what happened to the connection, and which side can have caused that."""
+    inviter = f"port {url.port} of {url.host}"
+    if isinstance(error, aiohttp.ClientConnectorDNSError):
+        reason = f"this machine's DNS gives no address for {url.host}"
+    elif isinstance(error, aiohttp.ConnectionTimeoutError):
+        reason = f"{inviter} is silent: that machine is off, or a firewall on either side drops the connection"
+    elif isinstance(error, OSError) and error.errno == errno.ENETUNREACH:
+        reason = f"there is no route from this machine to {url.host}"
+    elif isinstance(error, OSError) and error.errno in (errno.ECONNREFUSED, errno.EHOSTUNREACH):
+        reason = f"{inviter} cannot be reached: its node does not run, or a firewall on either side rejects the connection"
+    else:
+        reason = f"{inviter} gives no answer"
+    if proxy_for(str(url)):
+        return f"{reason}. HTTPS_PROXY is set, but connections between members use no proxy"
+    return reason

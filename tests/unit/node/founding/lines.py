@@ -1,6 +1,8 @@
 """An invitation for tests."""
 
-from veil.cluster.chain.organisations.requests import JoinKind
+from veil.base.identity import Identity
+from veil.cluster.chain.organisations.requests import JoinKind, JoinRequest, sign_request
+from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.node.founding.invitation import Charter, InvitationLine
 
 CHARTER = Charter(cluster="research", plan="small", founders=3)
@@ -17,3 +19,8 @@ LINE = InvitationLine(
     ticket_key=b"t" * 32,
     expiry_s=2**35,
 )
+
+
+async def request_for(line: InvitationLine) -> JoinRequest:
+    keys = {"ticket": line.ticket, "identity": Identity.generate(), "account": LocalSigner.generate()}
+    return await sign_request(line.terms, host="192.0.2.1", **keys)
