@@ -19,7 +19,10 @@ CHANNEL_DOMAIN = "Veil channel"
 """The state channel's contract accepts signatures under this name."""
 
 ANYBODY = Address("0x" + "11" * 20)
-"""Constructors that need an account, but do not write it into the code, get this one."""
+"""Runs the constructors. Those that need an account, but do not write it into the code, get this one too."""
+
+_RETURNS_ITS_ADDRESS = bytes.fromhex("3060005260206000f3")
+"""A constructor whose result is its own address as one word: ADDRESS, MSTORE at 0, RETURN of 32 bytes."""
 
 
 async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
@@ -103,14 +106,11 @@ async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, do
 
     ``domain`` is the name under which the contract accepts signatures (EIP-712), if that is part of its code.
     """
-    expected = await try_call(endpoints, None, creation)
+    expected = await try_call(endpoints, None, creation, sender=ANYBODY)
     deployed = await code_at(endpoints, address)
     own = bytes.fromhex(address[2:])
-    # Code may contain its own address, and the trial run for the comparison had a different one.
-    place = deployed.find(own)
-    if place < 0:
-        return deployed == expected
-    trial_address = expected[place : place + len(own)]
+    # Code may contain its own address, and the trial run had another. The deployed code is not asked where: it may be forged.
+    trial_address = (await try_call(endpoints, None, _RETURNS_ITS_ADDRESS, sender=ANYBODY))[-len(own) :]
     if domain:
         web3 = await web3_of(endpoints)
         chain_id = await web3.eth.chain_id
