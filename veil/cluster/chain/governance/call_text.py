@@ -29,7 +29,7 @@ TEXT_MAX = 96
 """How many characters of one value a description shows. What is signed is the call's data, not the description."""
 
 CALL_MAX_BYTES = 64 * 1024
-"""How long a call may be to get words. A scheduled policy of the greatest size has less than 5 KiB."""
+"""How many bytes of a call are read. A scheduled policy of the greatest size has less than 5 KiB."""
 
 NESTING_MAX = 3
 """How deep calls may lie inside each other. An upgrade's migration, scheduled in the timelock, lies two deep."""
@@ -62,6 +62,13 @@ class DecodedCall:
     name: str
     values: dict[str, Any]
     texts: dict[str, str]
+    is_exact: bool
+    """False if the call has bytes that a decoder skips or reads twice. A contract runs it all the same."""
+
+    @property
+    def warning(self) -> str:
+        """Returns what has to follow the call's words."""
+        return "" if self.is_exact else " (WARNING: with bytes that are none of its arguments)"
 
 
 class _BoundedStream(ContextFramesBytesIO):
@@ -87,7 +94,12 @@ def decode_exactly(data: bytes, contract: str) -> DecodedCall:
     """Returns the call of ``contract`` that has exactly these bytes. Raises Untrusted, also for bytes that a decoder skips."""
     if data[:4] not in _functions_of(contract):
         raise Untrusted(f"0x{data[:4].hex()} is no function that this release knows")
-    return _decode(data, _functions_of(contract)[data[:4]], 0)
+    if len(data) > CALL_MAX_BYTES:
+        raise Untrusted(f"the call of {function_name(data)} has more than CALL_MAX_BYTES={CALL_MAX_BYTES} bytes")
+    call = _decode(data, _functions_of(contract)[data[:4]], 0)
+    if not call.is_exact:
+        raise Untrusted(f"the call of {call.name} has bytes that are none of its arguments")
+    return call
 
 
 def function_name(data: bytes) -> str:
@@ -103,7 +115,7 @@ def effect(data: bytes) -> str:
         call = None
     if call is None:
         return described(data)
-    sentence = _EFFECTS[call.name].format(**call.texts)
+    sentence = _EFFECTS[call.name].format(**call.texts) + call.warning
     return f"{sentence}; then {call.texts['data']}" if call.name == "upgradeToAndCall" and call.values["data"] else sentence
 
 
@@ -117,26 +129,25 @@ def described(data: bytes, depth: int = 0) -> str:
         call = _decode(data, _functions()[data[:4]], depth)
     except Untrusted as error:
         return f"UNREADABLE: {error.message}"
-    return f"{call.name}({', '.join(f'{argument}: {text}' for argument, text in call.texts.items())})"
+    return f"{call.name}({', '.join(f'{argument}: {text}' for argument, text in call.texts.items())}){call.warning}"
 
 
 def _decode(data: bytes, function: _Function, depth: int) -> DecodedCall:
     """Decodes a call in a time that is linear in its size, because any account can write its bytes. Raises Untrusted."""
     name, inputs = function
-    if len(data) > CALL_MAX_BYTES:
-        raise Untrusted(f"the call of {name} has more than CALL_MAX_BYTES={CALL_MAX_BYTES} bytes")
     if depth > NESTING_MAX:
         raise Untrusted(f"the call of {name} lies more than NESTING_MAX={NESTING_MAX} deep inside others")
     types = [collapse_if_tuple(part) for part in inputs]
     names = [part["name"].strip("_") for part in inputs]
     try:
-        values = _BoundedDecoder(abi_registry).decode(types, data[4:])
-        if abi_encode(types, values) != data[4:]:
-            raise Untrusted(f"the call of {name} has bytes that are none of its arguments")
-        texts = [_value_text(value, part, depth) for value, part in zip(values, inputs, strict=True)]
+        values = _BoundedDecoder(abi_registry).decode(types, data[4:CALL_MAX_BYTES])
+        is_exact = abi_encode(types, values) == data[4:]
+        # Values that share bytes would multiply at each level, so only an exact call's inner calls get words.
+        inner_depth = depth + 1 if is_exact else None
+        texts = [_value_text(value, part, inner_depth) for value, part in zip(values, inputs, strict=True)]
     except (DecodingError, IndexError, ValueError, OverflowError) as error:
         raise Untrusted(f"the arguments of {name} cannot be decoded") from error
-    return DecodedCall(name, dict(zip(names, values, strict=True)), dict(zip(names, texts, strict=True)))
+    return DecodedCall(name, dict(zip(names, values, strict=True)), dict(zip(names, texts, strict=True)), is_exact)
 
 
 def written_call(text: str) -> bytes:
@@ -168,8 +179,8 @@ def _value(text: str, kind: str) -> Any:
     raise ValueError(f"{text!r} is not a valid {kind}; lists and records are written as the call's data, 0x…")
 
 
-def _value_text(value: Any, part: dict[str, Any], depth: int) -> str:
-    """Returns a value in the form that people know. ``part`` is its entry in the ABI."""
+def _value_text(value: Any, part: dict[str, Any], depth: int | None) -> str:
+    """Returns a value in the form that people know. ``part`` is its entry in the ABI. Without a ``depth``, a call stays bytes."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             element = {**part, "type": part["type"].rpartition("[")[0]}
@@ -181,8 +192,8 @@ def _value_text(value: Any, part: dict[str, Any], depth: int) -> str:
         return str(NODE_STATUSES[value])
     if part["type"] == "address":
         return to_checksum_address(value)
-    if part["type"] == "bytes" and function_name(value):
-        return described(value, depth + 1)
+    if part["type"] == "bytes" and function_name(value) and depth is not None:
+        return described(value, depth)
     if isinstance(value, bytes):
         return _bytes_text(value, part["name"])
     return str(value)

@@ -74,11 +74,21 @@ def aliased_batch(payload: bytes, count: int) -> bytes:
     ],
     ids=["shared bytes", "a list longer than its data", "too long"],
 )
-def test_a_call_that_could_grow_gets_no_text(data: bytes, problem: str) -> None:
-    with pytest.raises(Untrusted, match=problem) as raised:
+def test_a_call_that_could_grow_gets_no_words_for_those_inside_it(data: bytes, problem: str) -> None:
+    with pytest.raises(Untrusted, match=problem):
         decode_exactly(data, "TimelockController")
-    assert effect(data) == described(data) == f"UNREADABLE: {raised.value.message}"
-    assert "executeBatch" in described(data)
+    assert effect(data) == described(data)
+    assert described(data).count("executeBatch") == 1
+    assert "UNREADABLE" in described(data) or "WARNING" in described(data)
+
+
+@pytest.mark.parametrize("padding", [1, CALL_MAX_BYTES])
+@pytest.mark.parametrize(
+    "data", [calldata("grantRole", bytes(32), WHO), calldata("upgradeToAndCall", WHO, b"")], ids=["role", "code"]
+)
+def test_bytes_after_the_arguments_hide_no_scheduled_change(data: bytes, padding: int) -> None:
+    for words in (effect, described):
+        assert words(data + bytes(padding)) == f"{words(data)} (WARNING: with bytes that are none of its arguments)"
 
 
 def test_calls_inside_calls_are_described_to_a_depth() -> None:
