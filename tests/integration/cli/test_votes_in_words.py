@@ -19,9 +19,11 @@ from veil.cluster.chain.contract import Contract, calldata
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.deploy import deploy_contract
 from veil.cluster.chain.governance.timelock import ContractCall
-from veil.cluster.chain.organisations import council
+from veil.cluster.chain.governance.upgrades import scheduled
+from veil.cluster.chain.organisations import council, vote_words
 from veil.cluster.chain.organisations.vote_words import CALLS_MAX, VoteWords
 from veil.cluster.mesh.blobs import BlobStore
+from veil.errors import Conflict
 from veil.features.overview.cluster import ClusterOverview
 from veil.model.wire.codec import canonical, encode
 from veil.model.wire.images import ImageList
@@ -78,7 +80,7 @@ async def test_the_proposer_is_the_first_voter_of_this_round_and_old_votes_end(m
     await members.place.wait(council.VOTE_S - 600)
     for name in ("gamma", "alpha"):
         await members.run(name, "policy down-signers 3")
-    assert [vote["proposer"] for vote in await members.run("beta", "organisation votes")][-1:] == ["alpha"]
+    assert [vote["proposer"] for vote in await members.run("beta", "organisation votes")] == ["alpha", "gamma"]
     await members.place.wait(601)
     (vote,) = await members.run("beta", "organisation votes")
     assert (vote["proposer"], vote["votes"]) == ("gamma", ["alpha", "gamma"])
@@ -139,7 +141,7 @@ async def test_an_unreadable_vote_says_so_and_is_not_approved(members: Members) 
 
 
 async def test_a_call_that_took_the_id_of_another_is_not_approved(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(council, "vote_id", lambda call: "same")
+    monkeypatch.setattr(council, "_short", lambda whole_id: "same")
     await members.run("alpha", "policy down-signers 3")
     await members.run("alpha", "organisation votes --withdraw same")
     await members.run("alpha", "organisation expel gamma")
@@ -243,3 +245,35 @@ async def test_a_terminal_shows_the_words_and_asks_before_a_weakening(members: M
     assert err.index("WEAKENS") < err.index("Approve it")
     assert (await approve("policy down-signers 3", ""))[0]
     assert (await approve("policy down-signers 1", "y\n"))[0]
+
+
+async def test_an_early_vote_does_not_hide_anothers_newest(members: Members) -> None:
+    alpha, gamma = members.founded["alpha"].council, members.founded["gamma"].council
+    hidden = gamma.registry_call("setDownSigners", 1)
+    await gamma.vote(hidden)
+    await gamma.withdraw_vote(hidden)
+    await gamma.vote(gamma.registry_call("setDownSigners", 2))
+    await alpha.vote(alpha.registry_call("setDownSigners", 3))
+    await alpha.vote(hidden)
+
+    tallies, left_out = await alpha.newest_tallies(1)
+    assert (hidden in [tally.call for tally in tallies], left_out) == (True, 1)
+
+
+async def test_an_approval_does_not_count_for_the_next_round(members: Members) -> None:
+    alpha, beta, gamma = (members.founded[name].council for name in ("alpha", "beta", "gamma"))
+    call = alpha.registry_call("setDownSigners", 3)
+    await alpha.vote(call)
+    read = await beta.waiting(council.vote_id(call))
+    await gamma.vote(call)
+
+    with pytest.raises(Conflict):
+        await beta.vote(call, in_round=read.round)
+    assert (await beta.tally(call)).votes == ()
+
+
+async def test_many_cancellations_read_the_timelock_once(members: Members) -> None:
+    cancel = ContractCall(members.founded.deployment.timelock, calldata("cancel", bytes(32), artifact="TimelockController"))
+    with patch.object(vote_words, "scheduled", side_effect=scheduled) as reads:
+        words = await words_for(members, cancel, cancel)
+    assert (len(words.changes), reads.call_count) == (2, 1)

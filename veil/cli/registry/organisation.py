@@ -109,9 +109,10 @@ async def _votes(withdraw: str | None, keystore: Path | str | None, directory: P
                 raise NotFound(f"no call with the id {withdraw} waits for votes", hint="see `veil organisation votes`")
             await council.withdraw_vote(withdrawn.call)
         rows = await council.organisations()
+        reader = vote_reader(chain, projection, directory)
         waiting = []
         for tally in await council.tallies():
-            words = await vote_reader(chain, projection, directory).words(tally.call)
+            words = await reader.words(tally.call)
             proposer = next((row.display_name for row in rows if row.id == tally.proposer), "")
             waiting.append((tally_fields(tally, rows, words) | {"proposer": proposer}, words))
         return waiting
@@ -133,7 +134,7 @@ async def _approve(wanted_id: str, output: str, keystore: Path | str | None, dir
         click.echo("\n  ".join([f"the vote {wanted_id}:", *words.lines]), err=True)
         if words.weakens and sys.stdin.isatty():
             click.confirm("Approve it, with what it weakens?", abort=True, err=True)
-        tally = await council.vote(tally.call)
+        tally = await council.vote(tally.call, in_round=tally.round)
         if output == "json":
             state = "Voted" if tally.made is None else "Done"
             click.echo(json.dumps([{"state": state, **tally_fields(tally, projection.organisations(), words)}], indent=2))

@@ -81,12 +81,20 @@ def call_id(call: ContractCall) -> bytes:
 
 def vote_id(call: ContractCall) -> str:
     """Returns the ID by which people name the vote for ``call``."""
-    return call_id(call)[:8].hex()
+    return _short(call_id(call))
+
+
+def _short(whole_id: bytes) -> str:
+    return whole_id[:8].hex()
 
 
 def _voted_call(log: RawLog) -> ContractCall:
     to, data = abi_decode(["address", "bytes"], log.data)
     return ContractCall(Address(to_checksum_address(to)), data)
+
+
+def _voter(log: RawLog) -> Address:
+    return Address(to_checksum_address(log.topics[2][12:]))
 
 
 async def council_of(chain: RegistryChain) -> "Council | None":
@@ -189,13 +197,17 @@ class Council:
         """Votes for the expulsion of an organisation or a witness."""
         return await self.vote(self.registry_call("expel", organisation))
 
-    async def vote(self, call: ContractCall) -> CallVotes:
-        """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just executed it."""
-        before = await self.tally(call)
+    async def vote(self, call: ContractCall, *, in_round: int | None = None) -> CallVotes:
+        """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just executed it.
+
+        ``in_round`` is the round that the voter has read about, by default the present one.
+        """
+        if in_round is None:
+            in_round = (await self.tally(call)).round
         gas = await self.estimate(self.address, call)
-        receipt = await self._cast(self._contract.encode("vote", call.to, call.data, before.round), gas + gas // 4)
+        receipt = await self._cast(self._contract.encode("vote", call.to, call.data, in_round), gas + gas // 4)
         after = await self.tally(call)
-        return replace(after, made=receipt) if after.round > before.round else after
+        return replace(after, made=receipt) if after.round > in_round else after
 
     async def withdraw_vote(self, call: ContractCall) -> None:
         await self._send("withdrawVote", call_id(call))
@@ -206,36 +218,38 @@ class Council:
 
     async def tallies(self) -> list[CallVotes]:
         """Returns the calls that have votes now, oldest first."""
-        return await self._tallied(await self._voters())
+        return await self._tallied(await self._recent_votes())
 
     async def newest_tallies(self, per_voter: int) -> tuple[list[CallVotes], int]:
-        """Returns :meth:`tallies` for each organisation's newest calls, and how many more calls may have votes.
+        """Returns :meth:`tallies` for the calls of each organisation's newest votes, and how many more calls may have votes."""
+        votes = await self._recent_votes()
+        newest_by_voter: dict[Address, set[bytes]] = {}
+        for log in reversed(votes):
+            calls = newest_by_voter.setdefault(_voter(log), set())
+            if len(calls) < per_voter:
+                calls.add(log.topics[1])
+        newest = {call for calls in newest_by_voter.values() for call in calls}
+        left_out = {log.topics[1] for log in votes} - newest
+        return await self._tallied([log for log in votes if log.topics[1] in newest]), len(left_out)
 
-        A call counts for each of its voters, so that no member can hide another's call by voting for it first.
-        """
-        voters = {call: in_order for call, in_order in (await self._voters()).items() if in_order}
-        calls_by_voter: dict[Address, list[ContractCall]] = {}
-        for call, in_order in voters.items():
-            for voter in set(in_order):
-                calls_by_voter.setdefault(voter, []).append(call)
-        newest = {call for calls in calls_by_voter.values() for call in calls[-per_voter:]}
-        return await self._tallied({call: voters[call] for call in voters if call in newest}), len(voters) - len(newest)
-
-    async def _voters(self) -> dict[ContractCall, list[Address]]:
-        """Returns the calls of the last ``VOTE_S``, each with the organisations that have voted since it was last made."""
-        reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
+    async def _recent_votes(self) -> list[RawLog]:
+        """Returns the votes of the last ``VOTE_S``, oldest first, without those before their call was last made."""
+        reader = PlainLogs(self._chain.endpoints, self.address)
         newest = await reader.newest_block()
         first = await reader.first_block_within(VOTE_S, self._chain.deploy_block, newest)
-        made = await PlainLogs(self._chain.endpoints, self.address, _CALL_MADE).between(first, newest)
-        made_in = {log.topics[1]: log.block for log in made}
-        voters: dict[ContractCall, list[Address]] = {}
-        for log in await reader.between(first, newest):
-            in_order = voters.setdefault(_voted_call(log), [])
-            if log.block > made_in.get(log.topics[1], -1):
-                in_order.append(Address(to_checksum_address(log.topics[2][12:])))
-        return voters
+        made: set[bytes] = set()
+        votes = []
+        async for log in reader.backwards(first, newest):
+            if log.topics[0] == _CALL_MADE:
+                made.add(log.topics[1])
+            elif log.topics[0] == _VOTED and log.topics[1] not in made:
+                votes.append(log)
+        return votes[::-1]
 
-    async def _tallied(self, voters: dict[ContractCall, list[Address]]) -> list[CallVotes]:
+    async def _tallied(self, votes: Sequence[RawLog]) -> list[CallVotes]:
+        voters: dict[ContractCall, list[Address]] = {}
+        for log in votes:
+            voters.setdefault(_voted_call(log), []).append(_voter(log))
         tallies = []
         for call, in_order in voters.items():
             tally = await self.tally(call)
@@ -250,15 +264,16 @@ class Council:
 
         An ID is short enough for a member to compute two such calls. It could show one, and then put the other in its place.
         """
-        tally = next((tally for tally in await self.tallies() if vote_id(tally.call) == wanted_id), None)
-        if tally is None:
-            raise NotFound(f"no call with the id {wanted_id} waits for votes", hint="see `veil organisation votes`")
         reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
-        for call in map(_voted_call, await reader.between(self._chain.deploy_block, await reader.newest_block())):
-            if call != tally.call and vote_id(call) == wanted_id:
-                hint = "approve neither: this does not happen by chance. Tell the other members"
-                raise Untrusted(f"two different calls have had the id {wanted_id}", hint=hint)
-        return tally
+        all_votes = reader.backwards(self._chain.deploy_block, await reader.newest_block())
+        calls = {_voted_call(log) async for log in all_votes if _short(log.topics[1]) == wanted_id}
+        tallies = [await self.tally(call) for call in calls]
+        if len(tallies) > 1:
+            hint = "approve neither: this does not happen by chance. Tell the other members"
+            raise Untrusted(f"two different calls have had the id {wanted_id}", hint=hint)
+        if not tallies or not tallies[0].votes:
+            raise NotFound(f"no call with the id {wanted_id} waits for votes", hint="see `veil organisation votes`")
+        return tallies[0]
 
     async def estimate(self, sender: Address, call: ContractCall) -> int:
         """Returns the gas that ``sender`` would need for ``call``. Raises the call's error."""

@@ -19,7 +19,7 @@ from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.contract import Contract
 from veil.cluster.chain.governance.call_text import NESTING_MAX, DecodedCall, decode_exactly
 from veil.cluster.chain.governance.released_code import check_code
-from veil.cluster.chain.governance.timelock import ContractCall
+from veil.cluster.chain.governance.timelock import ContractCall, Operation
 from veil.cluster.chain.governance.timelock_queue import effects
 from veil.cluster.chain.governance.upgrades import scheduled
 from veil.cluster.chain.organisations.accounts import checked_names
@@ -61,7 +61,7 @@ class VoteWords:
         return [*warnings, *self.changes, *(f"WEAKENS: {risk}" for risk in self.weakens)]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class VoteReader:
     """Compares calls with the registry as it is now. ``voters`` is the Governor's contract of votes, where there is one."""
 
@@ -70,6 +70,8 @@ class VoteReader:
     read_blob: Callable[[Digest], bytes]
     """Returns the content with that digest. Raises NotFound, Untrusted."""
     voters: Address | None = None
+    _scheduled: list[Operation] | None = field(default=None, init=False)
+    """What waits in the timelock. It is read once, because that replays the registry's history."""
 
     async def words(self, *calls: ContractCall) -> VoteWords:
         """Returns the words for the calls of one vote. What cannot be checked is unreadable."""
@@ -227,8 +229,9 @@ class VoteReader:
 
     async def _cancelled(self, operation_id: bytes) -> str:
         """Returns what a scheduled change would do. Its risks end with it, so they are left out."""
-        waiting = await scheduled(self.chain, self.chain.deploy_block)
-        operation = next((operation for operation in waiting if operation.id == operation_id), None)
+        if self._scheduled is None:
+            self._scheduled = await scheduled(self.chain, self.chain.deploy_block)
+        operation = next((operation for operation in self._scheduled if operation.id == operation_id), None)
         if operation is None:
             return "it is not scheduled"
         return "it waits: " + "; ".join(effects(operation.calls, self.chain.registry, operation.timelock))
