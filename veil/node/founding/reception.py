@@ -185,7 +185,7 @@ def _why_unreachable(url: URL, error: Exception) -> str:
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         reason = f"this machine's DNS gives no address for {url.host}"
     elif isinstance(error, aiohttp.ConnectionTimeoutError):
-        reason = f"{inviter} is silent: that machine is off, or a firewall on either side drops the connection"
+        reason = f"{inviter} is silent: that machine is off or its node hangs, or a firewall on either side drops packets"
     elif isinstance(error, OSError) and error.errno == errno.ENETUNREACH:
         reason = f"there is no route from this machine to {url.host}"
     elif isinstance(error, OSError) and error.errno in (errno.ECONNREFUSED, errno.EHOSTUNREACH):

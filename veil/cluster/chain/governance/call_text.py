@@ -180,7 +180,7 @@ def _value(text: str, kind: str) -> Any:
 
 
 def _value_text(value: Any, part: dict[str, Any], depth: int | None) -> str:
-    """Returns a value in the form that people know. ``part`` is its entry in the ABI. Without a ``depth``, a call stays bytes."""
+    """Returns a value in the form that people know. ``part`` is its entry in the ABI. Without a ``depth``, a call is only named."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             element = {**part, "type": part["type"].rpartition("[")[0]}
@@ -192,8 +192,8 @@ def _value_text(value: Any, part: dict[str, Any], depth: int | None) -> str:
         return str(NODE_STATUSES[value])
     if part["type"] == "address":
         return to_checksum_address(value)
-    if part["type"] == "bytes" and function_name(value) and depth is not None:
-        return described(value, depth)
+    if part["type"] == "bytes" and function_name(value):
+        return f"{function_name(value)}(…)" if depth is None else described(value, depth)
     if isinstance(value, bytes):
         return _bytes_text(value, part["name"])
     return str(value)

@@ -78,7 +78,7 @@ def test_a_call_that_could_grow_gets_no_words_for_those_inside_it(data: bytes, p
     with pytest.raises(Untrusted, match=problem):
         decode_exactly(data, "TimelockController")
     assert effect(data) == described(data)
-    assert described(data).count("executeBatch") == 1
+    assert described(data).count("payloads") <= 1
     assert "UNREADABLE" in described(data) or "WARNING" in described(data)
 
 
@@ -97,3 +97,7 @@ def test_calls_inside_calls_are_described_to_a_depth() -> None:
         data = batch(data)
     assert "unpause()" in described(data)
     assert "NESTING_MAX" in described(batch(data))
+
+
+def test_an_upgrade_with_a_spare_byte_still_names_its_migration() -> None:
+    assert "then grantRole(…)" in effect(calldata("upgradeToAndCall", WHO, calldata("grantRole", bytes(32), WHO)) + b"\0")
