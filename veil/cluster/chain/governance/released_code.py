@@ -1,6 +1,7 @@
-"""Checks that the code on a chain is this release's, byte for byte, so that no member has to trust its deployer.
+"""Checks that the code on a chain is this release's, byte for byte.
 
 The chain runs a constructor without keeping the code that it returns, and that code is compared with the deployed code.
+What the deployer's own constructor wrote into storage is not checked.
 """
 
 from contextlib import suppress
