@@ -3,20 +3,17 @@
 import asyncio
 import json
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 from unittest.mock import AsyncMock, Mock
 
-import msgspec
 import psutil
 import pytest
 
 from tests.doubles.api import FakeNode
-from tests.doubles.disk_key import DISK_KEY
-from veil.base.identity import Identity
-from veil.base.settings.loading import load_settings, write_settings
+from tests.unit.cli.diagnosis.patients import AWAY, EPOCH, HERE, NOW_S, ROOT, FakeRpc, a_node, chain, condition
 from veil.cli.diagnosis import block_checks, local_checks
 from veil.cli.diagnosis.doctor import exit_code
 from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, findings, own_node
@@ -25,43 +22,11 @@ from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.client.kubeconfig import write
-from veil.cluster.chain.endpoints.rpc import RpcAnswer, _Response
-from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.cluster.members_chain.status import ChainStatus, ValidatorStatus
-from veil.errors import ChainUnavailable, HeadMismatch
-from veil.model.store.journal import Journal
+from veil.errors import HeadMismatch
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.node.conditions.health import Condition, NodeHealth
 from veil.node.founding import report
-
-ROOT = Path(__file__).parents[4]
-NOW_S = 1_700_000_000.0
-EPOCH = {
-    "epoch": 1,
-    "mode": "threshold",
-    "parameters": "flooded",
-    "threshold": 2,
-    "committee": 3,
-    "holdsShare": True,
-    "sealsMarks": True,
-}
-
-
-def condition(kind: str, value: str = "True", reason: str = "Fine", message: str = "") -> dict[str, str]:
-    return {"type": kind, "status": value, "reason": reason, "message": message}
-
-
-def a_node(name: str, *conditions: dict[str, str], phase: str = "Active", **status: Any) -> dict[str, Any]:
-    return {
-        "apiVersion": "veil.dev/v1alpha1",
-        "kind": "Node",
-        "metadata": {"name": name},
-        "status": {"phase": phase, "conditions": list(conditions), **status},
-    }
-
-
-HERE = condition("Reachable", reason="SwimAlive")
-AWAY = condition("Reachable", "False", "SwimDown")
 
 
 def told(*nodes: dict[str, Any]) -> dict[str, CheckResult]:
@@ -266,46 +231,8 @@ def test_the_dealers_of_the_epoch_are_judged(dealers: list[str], operators: str,
 # what the directory says
 
 
-class FakeRpc:
-    """An endpoint of chain 31337: a contract unless ``code`` is 0x, a newest block of ``age_s``, or none that is ``final``."""
-
-    def __init__(self, age_s: float = 1.0, code: str = "0x6080", *, away: bool = False, final: bool = True) -> None:
-        header = {"number": "0x10", "hash": "0x00", "parentHash": "0x00", "timestamp": hex(int(NOW_S - age_s))}
-        self.values: Sequence[Any] = ("0x7a69", code, header, header if final else None)
-        self.away = away
-        self.closed = False
-        self.name = "http://chain"
-
-    async def batch(self, calls: Sequence[tuple[str, Any]]) -> list[RpcAnswer]:
-        if self.away:
-            raise ChainUnavailable("http://x does not answer", hint="start the chain")
-        responses = [_Response(id=i, result=msgspec.Raw(msgspec.json.encode(value))) for i, value in enumerate(self.values)]
-        return [RpcAnswer("http://x", response, method) for response, (method, _) in zip(responses, calls, strict=True)]
-
-    async def close(self) -> None:
-        self.closed = True
-
-
-@pytest.fixture
-def directory(tmp_path: Path) -> Path:
-    home = tmp_path / "node"
-    home.mkdir()
-    Identity.generate().save(home / "peer.key")
-    LocalSigner.generate().save(home / "operator.key")
-    Journal(home / "journal.db", DISK_KEY).close()
-    values = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
-    write_settings(home, values | {"VEIL_CONTAINERD_SOCKET": str(home / "containerd.sock")})
-    return home
-
-
 def local(directory: Path) -> dict[str, CheckResult]:
     return {finding.check: finding for finding in local_checks.findings(directory, NOW_S)}
-
-
-async def chain(directory: Path, rpc: FakeRpc) -> dict[str, CheckResult]:
-    found = await local_checks._chain(load_settings(directory, {}), NOW_S, lambda url: rpc)  # type: ignore[arg-type,return-value]
-    assert rpc.closed
-    return {finding.check: finding for finding in found}
 
 
 def test_a_directory_that_is_none_says_which_settings_are_missing(tmp_path: Path) -> None:

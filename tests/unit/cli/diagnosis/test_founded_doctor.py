@@ -10,9 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.doubles.api import FakeNode
-from tests.unit.cli.diagnosis.test_doctor import HERE, FakeRpc, a_node, chain, condition, directory
+from tests.unit.cli.diagnosis.patients import HERE, FakeRpc, a_node, chain, condition
 from tests.unit.cli.invocation import Veil
-from tests.unit.cluster.members_chain.test_application import GENESIS
 from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
 from veil.cli.diagnosis.founded.advice import for_founders
@@ -20,12 +19,13 @@ from veil.cli.diagnosis.node_checks import findings
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
 from veil.cluster.members_chain.status import ChainStatus
 from veil.cluster.members_chain.watch.verdict import ChainVerdict
 from veil.node.founding import report, units
 from veil.node.founding.answers import OperatorAnswers, write_answers
 
-__all__ = ["directory"]
+GENESIS = Genesis("test", 5, 0, "0x" + "11" * 20, (), ConsensusStart((b"a" * 32, b"b" * 32)))
 
 JOINING = OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", LINE)
 MEMBER = replace(JOINING, organisation="lab")

@@ -9,15 +9,13 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from tests.doubles.api import FakeNode
-from tests.unit.cli.diagnosis.test_doctor import EPOCH, HERE, ROOT, a_node, condition, directory
+from tests.unit.cli.diagnosis.patients import EPOCH, HERE, ROOT, a_node, condition
 from tests.unit.cli.invocation import Veil
 from veil import __version__
 from veil.cli.diagnosis.cluster_facts import ClusterFacts
 from veil.cli.diagnosis.support_report import WITHHELD, support_report
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.node.founding.report import empty_report
-
-__all__ = ["directory"]
 
 PLANTED = "planted"
 

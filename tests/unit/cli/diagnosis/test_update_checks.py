@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from tests.doubles.api import FakeNode
-from tests.unit.cli.diagnosis.test_doctor import HERE, a_node, condition, directory
+from tests.unit.cli.diagnosis.patients import HERE, a_node, condition
 from tests.unit.cli.invocation import Veil
 from veil.base.settings.loading import load_settings
 from veil.base.types import Obj
@@ -17,8 +17,6 @@ from veil.cluster.chain.governance import upgrades
 from veil.model.wire.codec import encode
 from veil.model.wire.policy import NEW_CLUSTER
 from veil.node.founding.report import empty_report
-
-__all__ = ["directory"]
 
 BEFORE = {"profile": "default", "leastVersion": "0.9.0"}
 UPDATED = [a_node("clinic", HERE, condition("Registered"), version="0.10.0"), a_node("gone", phase="Gone", version="0.8.0")]

@@ -59,7 +59,7 @@ def test_what_is_given_counts_more_than_the_plan() -> None:
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (["ceremony", "--threshold", "2"], "--committee"),
+        (["ceremony", "--threshold", "2", "--dir", "d"], "--committee"),
         (["ceremony", "--threshold", "0", "--committee", "c.yaml", "--dir", "d"], "--threshold"),
         (["ceremony", "--committee", "c.yaml", "--config", "small", "--dir", "nowhere"], "VEIL_NODE_NAME"),
         (["ceremony", "--committee", "c.yaml", "--config", "smaller", "--dir", "nowhere"], "smaller"),

@@ -1,7 +1,6 @@
 """A whole node is home node, committee member and holder for a Secret that changes, and the others lie or are silent."""
 
 import asyncio
-import base64
 from dataclasses import replace
 from unittest.mock import AsyncMock, Mock
 
@@ -11,35 +10,28 @@ from msgspec import structs
 from tests.doubles.mesh.serving import unchecked
 from tests.unit.features.task_pools.pool_world import pod_spec
 from tests.unit.node.lying.among_liars import DATABASE, HOME, HOST, RUNNING
-from veil.api.kinds import SECRET, WORKLOAD
+from tests.unit.node.lying.changes import LOGIN, rotate, see
+from veil.api.kinds import WORKLOAD
 from veil.cluster.mesh.ports import PeerState
 from veil.model.manifest.references import gather_contents
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.compatibility import ENDORSEMENTS
-from veil.model.wire.objects import KINDS, Body, object_id
+from veil.model.wire.objects import Body, object_id
 from veil.model.wire.peers.status import STATUS, StatusRecord
 from veil.model.wire.peers.updates import KEYS_DEPOSIT, OBJECT_KEYS, STANDBY_KEYS, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.model.wire.placement.rounds import Renew
-from veil.model.wire.presence import Presence
 from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
-from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
+from veil.node.instances.updated_objects import FOLDER, UpdatedObjects
 from veil.node.parts.forward_references import Duty
 from veil.node.updates.capability import UpdatesCapability
 from veil.node.updates.fetching import HOME_PATIENCE_S
-from veil.secrecy.access.table import Content
 from veil.secrecy.placement.gate.claims import ReplicaClaim
 
 pytestmark = pytest.mark.looptime
 
-SHOP, LOGIN = object_id("default", "shop"), object_id("default", "login")
+SHOP = object_id("default", "shop")
 TEMPLATE = {"containers": [pod_spec()["containers"][0] | {"envFrom": [{"secretRef": {"name": "login", "optional": True}}]}]}
-
-
-async def rotate(world, word, generation):
-    """Returns the keys that open the new value."""
-    await world.apply(SECRET, "login", {"data": {"word": base64.b64encode(word).decode()}}, generation)
-    return ObjectKeys(((sealed_spec_of(world.world.projection.object(KINDS["Secret"], LOGIN)), world.signs[Content.SEALED][-1]),))
 
 
 async def with_shop(world):
@@ -61,10 +53,6 @@ def false_claims(world, true):
     liar = world.liars[0]
     endorsed = world.true_claim(liar, SHOP), world.true_claim(liar, SHOP, replica=1), world.true_claim(liar, DATABASE)
     return [true, ReplicaClaim(world.append(world.leaf(liar, SHOP))), *endorsed]
-
-
-def see(world, machine, state, version="0.9.0"):
-    world.world.mesh.see(machine.peer, state, metadata=encode(Presence(version, "ByPeers")))
 
 
 async def test_a_home_node_gives_the_key_only_to_the_holder_of_a_template_that_names_it(world):

@@ -6,6 +6,7 @@ import pytest
 
 from tests.doubles.mesh.serving import unchecked
 from tests.unit.node.lying.among_liars import HOME, HOST
+from tests.unit.node.lying.changes import rotate, see
 from tests.unit.node.lying.collusion import (
     CHANGED_WORD,
     EVERYTHING,
@@ -18,7 +19,6 @@ from tests.unit.node.lying.collusion import (
     write_records,
 )
 from tests.unit.node.lying.false_claims import all_lies
-from tests.unit.node.lying.test_changed_secrets import rotate, see
 from tests.unit.secrecy.access.whole_node import OWNER
 from veil.base.identity import Identity
 from veil.cluster.mesh.ports import PeerState

@@ -180,7 +180,7 @@ def _value(text: str, kind: str) -> Any:
 
 
 def _value_text(value: Any, part: dict[str, Any], depth: int | None) -> str:
-    """Returns a value in the form that people know. ``part`` is its entry in the ABI. Without a ``depth``, a call is only named."""
+    """Returns a value as people know it. ``part`` is its entry in the ABI. Without a ``depth``, a call is only named."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             element = {**part, "type": part["type"].rpartition("[")[0]}
