@@ -50,6 +50,7 @@ REASONS = {
     "the demo also runs on kernels without user namespaces for containers": "VEIL_STRANGERS_AS_ROOT",
     "hundreds of nodes share one address, at free ports": "VEIL_LIBP2P_LISTEN VEIL_LIBP2P_ANNOUNCE VEIL_SERVICES_LISTEN",
     "a node refuses the key of one of its many neighbours": "VEIL_NODE_PEERID",
+    "a report for a supporter may name the preset": "veil/cli/diagnosis/support_report.py:1",
     "anvil needs no Go, and goes on while a node is off": "chain.kind policy.finality VEIL_FINALITY" if KIND == "members" else "",
 }
 """Says why a plain cluster differs, and in what. FILE:N is code that names the preset `dev` N times."""

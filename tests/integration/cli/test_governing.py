@@ -81,7 +81,7 @@ async def test_what_others_scheduled_is_seen_whole(place: Place) -> None:
         await sender.send(timelock, none)
     first, second = await place.node("cluster", "scheduled")
     assert first["does"] == [f"{who} gets the role REQUESTER", f"{who} is called: 0x01020304 with 8 bytes"]
-    assert second["does"] == ["0x2f2ff15d with 16 bytes"]
+    assert second["does"] == ["UNREADABLE: the arguments of grantRole cannot be decoded"]
     await place.wait(DELAY_S + 1)
     assert (await place.as_admin("cluster", "execute", first["operation"]))["does"] == first["does"]
     assert (await place.node("role", "list"))["REQUESTER"]["holders"] == [who]
