@@ -252,12 +252,13 @@ async def test_an_early_vote_does_not_hide_anothers_newest(members: Members) -> 
     hidden = gamma.registry_call("setDownSigners", 1)
     await gamma.vote(hidden)
     await gamma.withdraw_vote(hidden)
-    await gamma.vote(gamma.registry_call("setDownSigners", 2))
+    cover = gamma.registry_call("setDownSigners", 2)
+    await gamma.vote(cover)
     await alpha.vote(alpha.registry_call("setDownSigners", 3))
     await alpha.vote(hidden)
 
     tallies, left_out = await alpha.newest_tallies(1)
-    assert (hidden in [tally.call for tally in tallies], left_out) == (True, 1)
+    assert ([tally.call for tally in tallies], left_out) == ([hidden, cover], 1)
 
 
 async def test_an_approval_does_not_count_for_the_next_round(members: Members) -> None:
