@@ -28,7 +28,7 @@ depends:
   - zlib1g
 recommends:
   - gpgv            # signed commits of a GitSource
-  - haproxy         # web sites
+  - haproxy         # the tunnel, and web sites
   - jsonnet         # a GitSource in Jsonnet
   - openssh-client  # Git and backups over ssh
   - restic          # backups of claims

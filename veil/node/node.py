@@ -22,6 +22,7 @@ from veil.errors import ConfigInvalid
 from veil.node.conditions.standstill import StandstillWatch
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
+from veil.node.founding.answers import FILE as FOUNDED
 from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.forward_references import Duty
@@ -86,7 +87,7 @@ async def _join_mesh(parts: NodeParts) -> None:
     if settings.otlp_endpoint:
         traces.begin(settings.otlp_endpoint, settings.name)
     await mesh.start()
-    if not mesh.published and settings.runtime != "kubernetes":
+    if not mesh.published and settings.runtime != "kubernetes" and not (settings.directory / FOUNDED).exists():
         log.warning("no other machine can dial this node: %s", HOW_TO_BE_DIALLED)
 
 

@@ -57,6 +57,10 @@ files:
   - { name: chain/data/key-undecided, since: "0.10.0" }
   # sent at the chain's port: veil/chain-introduction.1, two keys and two signatures; in an answer, addresses follow as JSON
   - { name: a machine's introduction, version: 1, since: "0.10.0" }
+  # sent at the chain's port: relay/veil-chain.1, a peer key, the wanted machine and a signature
+  - { name: a request for a relay, version: 1, since: "0.10.0" }
+  # POST requests below /.well-known/veil-tunnel/1/ (veil/cluster/dialling/tunnel.py)
+  - { name: a tunnel's requests, version: 1, since: "0.10.0" }
   # Ed25519: 64 hexadecimal digits
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal

@@ -1,17 +1,38 @@
 """Finds the proxy for a request to the outside, from HTTPS_PROXY, HTTP_PROXY and NO_PROXY (and their lower-case forms)."""
 
-from ipaddress import ip_address
-from urllib.parse import urlsplit
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+from urllib.parse import quote, unquote, urlsplit
 from urllib.request import getproxies, proxy_bypass
+
+_USUAL_PORTS = {"http": 80, "https": 443}
 
 
 def proxy_for(url: str) -> str | None:
     """Returns the proxy's URL, or None for a direct connection. This machine is always reached directly."""
     parts = urlsplit(url)
     host = parts.hostname or ""
-    if _is_here(host) or proxy_bypass(parts.netloc.rpartition("@")[2]):
+    proxies = getproxies()
+    if not proxies.get(parts.scheme) or _is_here(host) or _is_in(host, proxies.get("no", "")):
         return None
-    return getproxies().get(parts.scheme) or None
+    return None if proxy_bypass(parts.netloc.rpartition("@")[2]) else proxy_url(proxies[parts.scheme])
+
+
+def proxy_url(text: str) -> str:
+    """Returns a proxy as people write it in the form that libraries read: with a scheme, and with its login encoded."""
+    scheme, has_scheme, rest = text.strip().partition("://")
+    login, has_login, place = (rest if has_scheme else scheme).rpartition("@")
+    encoded = ":".join(quote(unquote(part), safe="") for part in login.split(":", 1))
+    return f"{scheme if has_scheme else 'http'}://{encoded}{has_login}{place}"
+
+
+def proxy_place(proxy: str) -> tuple[str, int] | None:
+    """Returns the host and the port in a proxy's URL, which can be shown; None unless it is the URL of an HTTP proxy."""
+    with suppress(ValueError):
+        parts = urlsplit(proxy)
+        if parts.hostname and parts.scheme in _USUAL_PORTS:
+            return parts.hostname, parts.port or _USUAL_PORTS[parts.scheme]
+    return None
 
 
 def _is_here(host: str) -> bool:
@@ -19,3 +40,12 @@ def _is_here(host: str) -> bool:
         return ip_address(host).is_loopback
     except ValueError:
         return host == "localhost" or host.endswith(".localhost")
+
+
+def _is_in(host: str, no_proxy: str) -> bool:
+    """True if ``host`` is an address in one of the networks in NO_PROXY, as curl and Go read it."""
+    for entry in no_proxy.split(","):
+        with suppress(ValueError):
+            if ip_address(host) in ip_network(entry.strip(), strict=False):
+                return True
+    return False

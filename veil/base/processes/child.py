@@ -22,10 +22,10 @@ WATCH_PERIOD_S = 0.25
 EVERY = ("PATH", "LANG", "LC_ALL", "LC_CTYPE", "PYTHONUTF8", "PYTHONPATH", "LD_LIBRARY_PATH")
 """The variables that every child gets: where programs are, and how text is written."""
 
-OUTSIDE = (
-    *("HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy"),
-    *("SSL_CERT_FILE", "SSL_CERT_DIR", "REQUESTS_CA_BUNDLE"),
-)
+PROXY = ("HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy")
+"""A child also needs these variables if it dials members."""
+
+OUTSIDE = (*PROXY, "HTTP_PROXY", "http_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR", "REQUESTS_CA_BUNDLE")
 """A child also needs these variables if it contacts outside servers. A proxy's address may have a password in it."""
 
 _PR_SET_PDEATHSIG = 1

@@ -48,7 +48,8 @@ class NodeSettings:
     )
     announce: tuple[str, ...] = setting(
         "VEIL_LIBP2P_ANNOUNCE",
-        "multiaddrs at which others reach this node, comma separated; empty for the addresses that it listens on",
+        "multiaddrs at which others reach this node, comma separated; empty for the addresses that it listens on; one that ends "
+        "in /https opens a tunnel at its port",
         value.texts,
         (),
     )
@@ -278,7 +279,7 @@ class NodeSettings:
     )
     site_certificate: tuple[Path, ...] = setting(
         "VEIL_SITE_CERTIFICATE",
-        "files with a certificate, its chain and its key, for sites that name no Secret; read again when they change",
+        "files with a certificate, its chain and its key, for the tunnel and sites that name no Secret; read again on change",
         value.paths,
         (),
     )

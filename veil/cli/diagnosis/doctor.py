@@ -95,6 +95,7 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
     if directory is None:
         return _ask_node(connection, None, [], is_founded=False)
     from veil.cli.diagnosis.founded import checks as founding_checks
+    from veil.cli.diagnosis.founded import way_checks
     from veil.node.founding.answers import read_answers
 
     try:
@@ -102,14 +103,15 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
     except (VeilError, OSError):  # the other checks say what is unreadable
         answers = None
     if answers and not answers.organisation:
-        return [founding_checks.not_admitted(answers)], ClusterFacts()
+        return [founding_checks.not_admitted(answers), *way_checks.findings(directory, answers, [])], ClusterFacts()
     if answers and founding_checks.is_witness(answers):
-        return founding_checks.of_witness(directory, answers), ClusterFacts()
+        return founding_checks.of_witness(directory, answers) + way_checks.findings(directory, answers, []), ClusterFacts()
     results = founding_checks.unfinished(directory, answers) if answers else []
     for result in _in_directory(directory):
         is_own_chain_down = answers and answers.runs_chain and (result.check, result.level) == ("chain", Level.FAIL)
         results.append(result._replace(todo=founding_checks.START_CHAIN) if is_own_chain_down else result)
-    return _ask_node(connection, directory, results, is_founded=answers is not None)
+    results, facts = _ask_node(connection, directory, results, is_founded=answers is not None)
+    return results + (way_checks.findings(directory, answers, facts.nodes) if answers else []), facts
 
 
 def _ask_node(

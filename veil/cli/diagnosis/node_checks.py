@@ -52,6 +52,7 @@ ADVICE = {
     "NetworkGiven": "these instances run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
     "or have their owners select nodes that do",
     "ServicesReady": "see services.log in the node's directory; another program may have port 7953 at all addresses",
+    "TunnelOpen": "see sites.log and services.log in the node's directory",
     "SitesReady": "see sites.log in the node's directory",
     "ImagesGiven": "these instances run until their next restart; list the registries in VEIL_REGISTRY_HOSTS to let every "
     "namespace use their images",
@@ -94,7 +95,7 @@ ADVICE_BY_REASON = {
     "(docs/how-to/use-gpus.md)",
     "CdiInvalid": "write that file again with its vendor's tool, correct it or remove it (docs/how-to/use-gpus.md)",
     "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
-    "HaproxyMissing": "install haproxy; until then no Ingress of this operator's namespaces is served here",
+    "HaproxyMissing": "install haproxy; until then this machine serves no Ingress and no tunnel",
     "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
     "NodesClosed": "instances here do not reach those of these nodes by name: have their operators let this machine connect to "
     "that TCP port (VEIL_SERVICES_LISTEN), in the firewall and at the router",

@@ -44,12 +44,14 @@ def approve(name: str | None, words: str | None, directory: Path, output: str) -
 
 async def _approve(directory: Path, name: str, words: str | None) -> Obj:
     from veil.cli.founding.council import own_cluster
+    from veil.cluster.chain.organisations.requests import NO_HOST
     from veil.node.founding.approval import GAINS, approve_heard, invitation_fields, requests_of
 
     async with own_cluster(directory) as cluster:
         join_requests = await requests_of(cluster.council, name)
         for fields in map(invitation_fields, join_requests):
-            click.echo(f"the {fields['kind']} {name} asks from {fields['address']}. It gets {GAINS[fields['kind']]}", err=True)
+            origin = "a machine that only dials out" if fields["address"] == NO_HOST else fields["address"]
+            click.echo(f"the {fields['kind']} {name} asks from {origin}. It gets {GAINS[fields['kind']]}", err=True)
         heard_words = answer(words, "--words", "The six words that the joiner reads out")
         with progress(f"approving {name}"):
             return await approve_heard(cluster, join_requests, heard_words)

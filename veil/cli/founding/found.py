@@ -21,7 +21,7 @@ SIZES = "small for nodes of up to 8 cores, standard for up to 64"
 
 
 # Many arguments: click passes one for each option.
-@click.command(epilog=examples({"found a cluster": "veil found research --organisation clinic --address veil.clinic.example"}))
+@click.command(epilog=examples({"found a cluster": "veil found research --organisation clinic --address clinic.example:443"}))
 @click.argument("cluster", required=False)
 @click.option("--organisation", help="your organisation's name, which is also that of its namespace")
 @click.option("--founders", type=FOUNDERS, help="how many organisations make the first keys (default: 3)")

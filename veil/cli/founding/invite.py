@@ -44,7 +44,7 @@ def invite(
     directory: Path,
     output: str,
 ) -> None:
-    """Invite the organisation NAME, and print the line that it joins with.
+    """Invite the organisation NAME, and print the line that it joins with, and the firewall rules that it needs.
 
     Send the line by mail. It lets one machine ask, and admits nobody. Repeating the command prints the same line.
 
@@ -52,7 +52,7 @@ def invite(
     a machine of your own organisation. Without, it is an organisation that has no vote.
     """
     from veil.cli.founding.council import print_invitations
-    from veil.node.founding.reception import PORT
+    from veil.cli.founding.firewall import print_rules, rules_for
 
     if node + witness + lists + revoke > 1 or bool(name) == lists:
         raise click.UsageError("Give a NAME with at most one of --node, --witness and --revoke, or give only --list.")
@@ -68,11 +68,11 @@ def invite(
         expiry_s = time.time() + parse_duration(expires)
         with progress(f"inviting {name}"):
             line = run_interruptibly(_invite(directory, name, kind, int(expiry_s), is_small=small))
-        fields = {"name": name, "kind": kind, "invitation": line.text, "expires": rfc3339(line.expiry_s)}
+        rules = rules_for(directory, line)
+        fields = {"name": name, "kind": kind, "invitation": line.text, "expires": rfc3339(line.expiry_s), "firewall": rules}
         click.echo(dump(fields, "json") if output == "json" else f"veil join {line.text}")
-        click.echo(
-            f"send this line to {name}. It lasts until {fields['expires']}, and needs port {PORT} of {line.host}", err=True
-        )
+        click.echo(f"send this line to {name}. It lasts until {fields['expires']}", err=True)
+        print_rules(rules)
         click.echo(f"when they call you with six words: veil approve {name}", err=True)
 
 
@@ -87,7 +87,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_sm
     from veil.cluster.chain.organisations.requests import JoinKind
     from veil.host.services.encryption import certificate_of
     from veil.model.wire.codec import sha256
-    from veil.node.founding.invitation import InvitationLine, SmallLine, keep_line, kept_lines
+    from veil.node.founding.invitation import InvitationLine, SmallLine, keep_line, kept_lines, line_host
 
     name_word(name)
     async with own_cluster(directory) as cluster:
@@ -118,7 +118,7 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_sm
             registry=chain.registry,
             block=chain.deploy_block,
             genesis=genesis,
-            host=answers.address,
+            host=line_host(answers.machine) or _address_in_own_network(),
             certificate=sha256(certificate_of(Identity.load(directory / "peer.key"))),
             ticket_key=os.urandom(32),
             expiry_s=expiry_s,
@@ -128,6 +128,14 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_sm
         keep_line(directory, line)
         await council.invite(name, line.kind, line.ticket.address, expiry_s)
         return await _with_checkpoint(line, cluster)
+
+
+def _address_in_own_network() -> str:
+    from veil.cluster.mesh.interfaces import machine_addresses
+
+    if not (addresses := machine_addresses()):
+        raise ConfigInvalid("this machine has no address at which a joiner could ask", hint="invite on another machine")
+    return str(addresses[0])
 
 
 async def _check_small_members(cluster: "OwnCluster") -> None:

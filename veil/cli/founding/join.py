@@ -23,7 +23,7 @@ CONFIRM = "Has a member whom you know told you by telephone that the six words m
 
 
 # Many arguments: click passes one for each option.
-@click.command(epilog=examples({"join with the line from the mail": "veil join veil1… --address veil.lab.example"}))
+@click.command(epilog=examples({"join with the line from the mail": "veil join veil1…"}))
 @click.argument("invitation", nargs=-1)
 @click.option(
     "--yes",
@@ -47,8 +47,10 @@ def join(
 ) -> None:
     """Join a cluster with the line that `veil invite` printed.
 
-    The command checks the machine, sends a request and prints six words. Read them to the members by telephone, who type them
-    into `veil approve`. The command then starts the services. Run it again after an interruption.
+    The command checks the machine and its ways to the inviter, sends a request and prints six words. Read them to the members by
+    telephone, who type them into `veil approve`. The command then starts the services. Run it again after an interruption.
+
+    Without --address the machine only dials out. The command and the services follow HTTPS_PROXY and NO_PROXY.
 
     On a terminal, it asks a new organisation which organisations may run its workloads. Without one, or with --yes, all may.
     """
@@ -69,7 +71,7 @@ def join(
             raise ConfigInvalid(f"the members of {line.charter.cluster} run their own chain", hint="leave out --rpc")
         rpc = "" if line.genesis else answer(rpc, "--rpc", f"Your endpoint of the chain with the id {line.chain_id}")
         percent = (share or 100) if line.kind == "witness" else ask_share(share)
-        answers = OperatorAnswers(line.charter, line.name, ask_address(address), percent, rpc, line)
+        answers = OperatorAnswers(line.charter, line.name, ask_address(address, is_optional=True), percent, rpc, line)
         terms = None if line.kind == "witness" else ask_lending(lend, directory, percent)
     if answers.line is None:
         raise ConfigInvalid(f"{directory} has founded {answers.charter.cluster}", hint="run `veil found`, or name a new --dir")
@@ -139,13 +141,13 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
 
 
 async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
-    from veil.cluster.chain.organisations.requests import sign_request
+    from veil.cluster.chain.organisations.requests import NO_HOST, sign_request
     from veil.node.founding.invitation import checkpoint_in, seats_in
     from veil.node.founding.reception import ask_inviter
     from veil.node.founding.words import six_words
 
     note = machine.steps.note
-    host = machine.answers.address
+    host = machine.answers.machine.host or NO_HOST
     request = await sign_request(line.terms, ticket=line.ticket, identity=machine.identity, account=machine.account, host=host)
     progress: JoinProgress | None = None
 
@@ -182,12 +184,15 @@ def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admissi
 
 def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> str:
     """Returns the URL of this machine's endpoint of the members' chain. A small member's node serves that itself."""
-    from veil.cluster.members_chain.files import ChainAddress
+    from veil.cluster.members_chain.files import PORT, ChainAddress
     from veil.cluster.members_chain.founding import prepare
+    from veil.cluster.members_chain.peer_addresses import write_address
     from veil.cluster.members_chain.rules.genesis import Genesis
 
     if machine.answers.is_small:
-        return ChainAddress(machine.answers.address).rpc_url
+        return ChainAddress(machine.answers.machine.host).rpc_url
     if (genesis := Genesis.from_bytes(admission.genesis)).digest != line.genesis:
         raise DigestMismatch("the inviter's chain is not the one in the invitation", hint="call the inviter")
-    return prepare(machine.directory, genesis, machine.answers.address, [(PeerId(admission.peer), line.host)])
+    return prepare(
+        machine.directory, genesis, machine.answers.address, [(PeerId(admission.peer), write_address(line.address, PORT))]
+    )

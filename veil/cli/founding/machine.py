@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 from msgspec import structs
 
+from veil.base.concurrency.retries import retrying
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
 from veil.base.settings.loading import ENV_FILE, load_settings, read_env_file
@@ -42,23 +43,27 @@ from veil.cluster.chain.organisations.records import read_organisations
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.chain.records import organisation_role
 from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.members_chain import files
 from veil.cluster.members_chain.checkpoint import has_reached
 from veil.cluster.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
 from veil.cluster.members_chain.status import chain_status
 from veil.cluster.mesh.interfaces import machine_addresses
 from veil.cluster.mesh.loopback import is_dev_machine, listen_host
-from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, Unavailable
+from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, InvalidInput, NodeUnavailable, Unavailable
 from veil.host.lending.stored import FILE as TERMS_FILE
 from veil.host.lending.terms import Terms
+from veil.host.runtime.machine.programs import search_path
+from veil.host.services.certificate_files import read_pem
 from veil.model.manifest.values.organisations import FIELD as ORGANISATIONS
 from veil.model.wire.objects import namespace_id
 from veil.node.epochs.consent_files import ConsentFiles
-from veil.node.founding import reception
+from veil.node.founding import reception, stored_proxy
 from veil.node.founding.answers import FILE, OperatorAnswers, key_file, write_answers
-from veil.node.founding.invitation import CheckpointLine
+from veil.node.founding.invitation import CheckpointLine, InvitationLine
 from veil.node.founding.services import DetachedServices, SystemdServices
 from veil.node.founding.units import has_systemd
+from veil.node.founding.ways import WayTrial, describe, try_ways, usual_ports
 from veil.secrecy.fhe.evaluation import installed
 from veil.secrecy.homes.automatic import AUTOMATIC, LABEL
 
@@ -68,6 +73,9 @@ NOTE_S = 10.0
 
 PATIENCE_S = 1800.0
 """How long a step may wait for the same thing before it fails."""
+
+INVITER_OPENS_S = 4.0
+"""An inviter's node opens its port for joiners this soon after `veil invite`."""
 
 DISK_MIN_GIB = 5
 MEMORY_MIN_GIB = 3
@@ -110,7 +118,11 @@ class NewMachine:
             raise Conflict(f"a restore into {self.directory} was interrupted", hint="run `veil node restore FILE` again")
         self._recall_environment()
         self._require("this machine has what a member needs", self._lacks())
-        if not self.answers.organisation and _is_elsewhere(address := self.answers.address):
+        if not self.answers.organisation and self.answers.line is not None:
+            await self._try_ways(self.answers.line)
+        if isinstance(self._services, SystemdServices):
+            self._keep_proxy()
+        if not self.answers.organisation and _is_elsewhere(address := self.answers.machine.host):
             print_warning(
                 f"--address: no interface of this machine has {address}. That is right only if a router forwards it here"
             )
@@ -123,6 +135,30 @@ class NewMachine:
             store_terms(self.directory, self._terms)
         write_answers(self.directory, self.answers)
         self.directory.chmod(0o700)
+
+    async def _try_ways(self, line: InvitationLine) -> None:
+        """Raises NodeUnavailable unless the machine can join. The inviter may have other ports for its mesh and workloads."""
+
+        async def attempt() -> list[WayTrial]:
+            trials = await try_ways(line.address, usual_ports(line.services))
+            closed = [trial for trial in trials if not trial.is_open]
+            if any(trial.service in (MemberService.JOINING, MemberService.CHAIN) for trial in closed):
+                hint = "have that side allow it, by the rules that `veil invite` printed, and run the command again"
+                raise NodeUnavailable("\n".join(describe(closed)), hint=hint)
+            return trials
+
+        with self.steps.step(f"this machine reaches {line.address.host}"):
+            retry = retrying(NodeUnavailable, within_s=INVITER_OPENS_S, first_s=POLL_S, most_s=POLL_S)
+            trials: list[WayTrial] = await retry(attempt)
+        for sentence in describe(trial for trial in trials if trial.is_open):
+            self.steps.note(f"  {sentence}")
+        for sentence in describe(trial for trial in trials if not trial.is_open):
+            print_warning(f"{sentence}. This machine needs that way, unless the inviter uses another port or can dial it")
+
+    def _keep_proxy(self) -> None:
+        if stored_proxy.store_proxy():
+            restart = "; `systemctl restart veil-chain veil-node` applies it" * bool(self.answers.organisation)
+            self.steps.note(f"the services get this shell's proxy from {stored_proxy.FILE}{restart}")
 
     def check_restore(self, values: dict[str, str]) -> None:
         """Checks the machine for a backup with these settings. A witness has none."""
@@ -141,6 +177,8 @@ class NewMachine:
         names = {FOLDERS, *(() if (self.directory / ENV_FILE).exists() else settings_by_variable())}
         variables = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
         os.environ.update(variables)
+        if isinstance(self._services, SystemdServices) and not stored_proxy.has_proxy():
+            stored_proxy.use_stored_proxy()
         self.answers = structs.replace(self.answers, variables=tuple(sorted(variables.items())))
 
     def _lacks(self) -> Iterator[str]:
@@ -164,13 +202,14 @@ class NewMachine:
         return next(path for path in (self.directory, *self.directory.parents) if path.exists())
 
     def _taken_ports(self) -> list[str]:
-        host = listen_host(self.answers.address)
+        host = listen_host(self.answers.machine.host)
         return [f"another program listens on port {port}" for port in self._ports() if _is_taken(host, port)]
 
     def _lacks_for(self, settings: NodeSettings) -> Iterator[str]:
         if shutil.disk_usage(nearest := self._nearest_folder()).free < DISK_MIN_GIB << 30:
             yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
-        yield from _address_faults(self.answers.address)
+        yield from _address_faults(self.answers.machine.host)
+        yield from self._tunnel_faults(settings)
         if self.answers.runs_chain and missing_programs() and not shutil.which("go"):
             yield f"Go is missing, and it builds the chain's programs: {GO_HINT}"
         if settings.runtime == "kubernetes":
@@ -182,6 +221,19 @@ class NewMachine:
             if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:
                 yield f"this machine has less than {MEMORY_MIN_GIB} GiB of memory, which making the keys needs"
 
+    def _tunnel_faults(self, settings: NodeSettings) -> Iterator[str]:
+        if not self.answers.machine.tunnel_port:
+            return
+        if self.kind is JoinKind.WITNESS or settings.runtime != "containerd":
+            yield "--address: only a node with containerd can serve a tunnel. Give the host without a port"
+        elif not shutil.which("haproxy", path=search_path()):
+            yield "the tunnel at the port in --address needs haproxy: install that package"
+        try:
+            if settings.site_certificate:
+                read_pem(settings.site_certificate)
+        except InvalidInput as error:
+            yield f"VEIL_SITE_CERTIFICATE: {error.message}"
+
     def _ignored_settings(self) -> Iterator[str]:
         """Names the settings in the environment that the node would not get: `node.env` is written once."""
         if (path := self.directory / ENV_FILE).exists():
@@ -191,6 +243,8 @@ class NewMachine:
                     yield f"{name} differs from {path}, which this command leaves as it is: set it there, or unset it"
 
     def _ports(self) -> Iterator[int]:
+        if tunnel_port := self.answers.machine.tunnel_port:
+            yield tunnel_port
         if self.kind is not JoinKind.WITNESS:
             yield from (init.PORT, init.SERVICES_PORT, reception.PORT)
         if not self.answers.rpc:
@@ -222,7 +276,7 @@ class NewMachine:
         async def what_is_missing() -> str:
             status = await chain_status(self.directory)
             if not await self._has_invited_block() or status.catching_up or status.is_stopped:
-                return f"at block {status.height}, connected to {status.peers} members on port {files.PORT}"
+                return f"at block {status.height}, connected to {status.peers} members; `veil doctor` tries the ways to them"
             if files.ChainFiles(self.directory).restored.exists():
                 return f"at block {status.height}, until the other validators have said what this one has signed"
             await ask_chain(files.ChainFiles(self.directory).read_address().rpc_url, "eth_chainId")
@@ -386,6 +440,8 @@ async def ask_chain(rpc: str, method: str, *arguments: str) -> int:
 
 def _address_faults(address: str) -> Iterator[str]:
     """Yields what is wrong with --address. A name may resolve to the loopback, as a Debian machine's own name does."""
+    if not address:
+        return
     if address in ("localhost", "::1") or (address.startswith("127.") and not is_dev_machine(address)):
         yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up --founded`"
     try:

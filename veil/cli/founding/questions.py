@@ -31,7 +31,7 @@ directory_option = click.option(
 def machine_options(function: F) -> F:
     """Adds what both `veil found` and `veil join` ask about the machine."""
     options: list[Callable[[F], F]] = [
-        click.option("--address", help="the IP address or name at which other members reach this machine"),
+        click.option("--address", help="the HOST at which other members reach this machine, or HOST:443 to open only that port"),
         click.option("--share", type=PERCENT, help="the percentage of this machine for all workloads, yours too (default: 100)"),
         lend_option,
         click.option("--rpc", help="the endpoints of an outside chain, comma separated (default: the members' own chain)"),
@@ -51,14 +51,21 @@ def answer(given: Any, option: str, question: str, *, default: Any = None, kind:
     if given is not None:
         return given
     if is_attended():
-        return click.prompt(question, default=default, type=kind, err=True)
+        return click.prompt(question, default=default, type=kind, show_default=default != "", err=True)
     if default is None:
         raise ConfigInvalid(f"{option} is missing, and there is no terminal to ask on", hint=f"give {option}: {question.lower()}")
     return default
 
 
-def ask_address(given: str | None) -> str:
-    return str(answer(given, "--address", "The address at which other members reach this machine")).lower().rstrip(".")
+def ask_address(given: str | None, *, is_optional: bool = False) -> str:
+    """Returns the text of a MachineAddress. If that ``is_optional``, a machine that only dials out gives none."""
+    from veil.cluster.dialling.address import MachineAddress
+
+    question = "The address at which other members reach this machine" + " (Enter if it only dials out)" * is_optional
+    address = MachineAddress.parse(str(answer(given, "--address", question, default="" if is_optional else None)).lower())
+    if not (address.host or is_optional):
+        raise ConfigInvalid("the first founder's machine has to be reachable", hint="give --address HOST:443")
+    return str(address._replace(host=address.host.rstrip(".")))
 
 
 def ask_share(given: int | None) -> int:

@@ -25,6 +25,7 @@ from veil.node.founding.report import (
     add_invitations,
     add_keys,
     add_members,
+    add_sole_way,
     add_survival,
     add_votes,
     advice_for,
@@ -77,6 +78,7 @@ async def _add_keys(directory: Path, report: Obj) -> None:
         epochs = client.list(KEYEPOCHS)["items"]
     node = own_node(nodes)
     add_keys(report, epochs, nodes)
+    add_sole_way(report, nodes)
     if standstill := standstill_condition([node]):
         report["next"].insert(0, f"all members: {standstill['message']}")
     keys_are_due = report["keys"] or len(report["organisations"]) >= report["founders"]

@@ -1,7 +1,6 @@
 """Takes a machine from a backup to running services. It stores nothing until all checks have passed."""
 
 import os
-import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -20,16 +19,20 @@ from veil.cli.node_backup.old_machine import still_runs
 from veil.cli.node_backup.relocating import at_address, in_directory
 from veil.cli.node_backup.restoring import RestoredDirectory
 from veil.cli.node_backup.saving import named_files
-from veil.cli.nodes.init import address_settings
+from veil.cli.nodes.init import DIALS_OUT, address_settings
 from veil.client.command_line.output import print_warning
+from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.members_chain.files import PORT, ChainAddress, ChainFiles
-from veil.cluster.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id, with_port
+from veil.cluster.members_chain.peer_addresses import is_address, with_port
+from veil.cluster.members_chain.programs.comet_setup import comet_id
 from veil.cluster.members_chain.programs.install import FOLDERS
-from veil.cluster.mesh.addresses import parse_place
+from veil.cluster.members_chain.rules.genesis import Genesis
+from veil.cluster.mesh.addresses import places_in, tunnel_in
 from veil.cluster.mesh.own_address import SETTING, hosts_in
 from veil.errors import ConfigInvalid, Conflict
 from veil.model.wire.codec import decode, encode
 from veil.node.founding.answers import FILE, OperatorAnswers, members_answers
+from veil.node.startup import KNOWN_CHAIN
 
 _CHAIN_ADDRESS = "chain/address.json"
 _CHAIN_PEERS = "chain/peers.json"
@@ -47,8 +50,13 @@ class RestoredMachine:
         self._text = env_file.decoded(self._entries.get(ENV_FILE) or b"")
         self._saved_settings = env_file.parse(self._text, Path(ENV_FILE), ()).values
         self._old_address = _announced_host(self._saved_settings)
-        self._place = None if address is None else parse_place(address_settings(address)[SETTING])
+        self._place = None if address is None else places_in(address_settings(address)[SETTING].split(","))[0]
         self._settings = in_directory(self._saved_settings, backup.head.directory, str(directory))
+        self._tunnel = tunnel_in(self._settings.get(SETTING, "").split(","))
+        if MachineAddress.parse(address or "").tunnel_port not in (0, self._tunnel and self._tunnel.tunnel_port):
+            raise ConfigInvalid("a restore keeps the backup's ports", hint=f"give --address without a port, or set {SETTING}")
+        if address and self._settings.get("VEIL_LIBP2P_LISTEN") == DIALS_OUT:
+            self._settings |= address_settings(address)
         if self._place is not None:
             self._settings = at_address(self._settings, self._old_address, self._place)
         self._settings |= {name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys() - {"VEIL_DIR"}}
@@ -98,6 +106,9 @@ class RestoredMachine:
         peers = msgspec.json.decode(self._entries[_CHAIN_PEERS] or b"", type=dict[str, str]) | members
         if not peers:
             raise ConfigInvalid("the backup knows no other member, from which to fetch the chain", hint=_PEER_HINT)
+        if self._tunnel is not None:  # the others may reach the chain only through the node, which so must not wait for it
+            genesis = Genesis.from_bytes(self._entries["chain/genesis"] or b"")
+            self._entries[KNOWN_CHAIN] = f"{genesis.chain_id} {genesis.registry}\n".encode()
         old_chain_address = msgspec.json.decode(self._entries[_CHAIN_ADDRESS] or b"", type=ChainAddress)
         self._address = self._address or old_chain_address.host
         for name, value in ((_CHAIN_PEERS, peers), (_CHAIN_ADDRESS, structs.replace(old_chain_address, host=self._address))):
@@ -118,13 +129,14 @@ class RestoredMachine:
         folders = dict(answers.variables).get(FOLDERS, "").split(os.pathsep)
         if all(map(os.path.isdir, folders)):
             os.environ.setdefault(FOLDERS, os.pathsep.join(folders))
-        answers = structs.replace(answers, address=self._address or answers.address, variables=())
+        address = MachineAddress(self._address, self._tunnel.tunnel_port if self._tunnel else 0)
+        answers = structs.replace(answers, address=str(address) or answers.address, variables=())
         self._entries[FILE] = encode(answers)
         return answers
 
     async def _start(self, *, no_systemd: bool) -> None:
         answers = members_answers(self._directory)
-        if self._place is not None and self._place.host != answers.address:
+        if self._place is not None and self._place.host != answers.machine.host:
             hint = "leave out --address to go on, or move it first (docs/how-to/look-after-a-node.md#move-it)"
             raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
         machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
@@ -152,6 +164,6 @@ def _announced_host(settings: dict[str, str]) -> str:
 
 def _parse_member(text: str) -> tuple[str, str]:
     peer, _, host = text.partition("@")
-    if not re.fullmatch(HOST_AND_PORT, host_and_port := with_port(host, PORT)):
+    if not is_address(host_and_port := with_port(host, PORT)):
         raise ConfigInvalid(f"--peer: {text!r} names no host", hint=_PEER_HINT)
     return comet_id(parse_peer_id(peer)), host_and_port

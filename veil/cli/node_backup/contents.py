@@ -43,7 +43,7 @@ TABLE = (
     (FileFate.REPLACEABLE, "containerd docker/* processes pods runtimes volumes networks logs evicted guest-book.json"),
     # The node and the chain's service make them again.
     (FileFate.REPLACEABLE, "api/server.crt api/server.key endpoint.json mesh-ports verified-images backups previews guests"),
-    (FileFate.REPLACEABLE, "git known-chain services.* services-*.pid gateway.json proxy.pid sites"),
+    (FileFate.REPLACEABLE, "git known-chain services.* services-*.pid gateway.json proxy.pid sites tunnel"),
     (FileFate.REPLACEABLE, "chain/lock chain/restored chain/*.sock chain/programs/*"),
     # Logs, locks and drafts.
     (

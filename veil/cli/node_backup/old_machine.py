@@ -16,7 +16,7 @@ ANSWER_S = 3.0
 async def still_runs(settings: Mapping[str, str], peer: PeerId) -> bool:
     """True if the mesh's port is open at the address in ``settings``, and the services' port there proves the node's key."""
     with suppress(OSError, ValueError, ConfigInvalid):
-        _, host, mesh_port = parse_place(split_peer(settings.get(SETTING, "").split(",")[0].strip())[0])
+        _, host, mesh_port, _ = parse_place(split_peer(settings.get(SETTING, "").split(",")[0].strip())[0])
         port = int(settings.get("VEIL_SERVICES_LISTEN", "").rpartition(":")[2])
         async with asyncio.timeout(ANSWER_S):
             _, mesh = await asyncio.open_connection(host, mesh_port)  # noqa: TID251 - the operator's own machine

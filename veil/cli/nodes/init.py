@@ -25,6 +25,9 @@ PORT = 4001
 SERVICES_PORT = 4002
 """Instances on other machines connect to this port, so it also listens on all addresses."""
 
+DIALS_OUT = f"/ip4/127.0.0.1/tcp/{PORT}"
+"""A node that listens only here publishes no address."""
+
 _SETTING_OF_OPTION = {
     "registry": "VEIL_CONTRACT_ADDRESS",
     "name": "VEIL_NODE_NAME",
@@ -45,7 +48,7 @@ HEAD = """\
 )
 @click.option("--registry", type=PATH, help="a file with the settings that `veil registry deploy` printed")
 @click.option("--name", help="the node's name in the cluster (default: the host name)")
-@click.option("--address", help="the IP address or name at which other members reach this machine (default: its own addresses)")
+@click.option("--address", help="the HOST at which others reach this machine, or HOST:443 for one port (default: its addresses)")
 @click.option("--keystore", type=KEYSTORE, help="use an existing operator account: a keystore, a key file or URL#ADDRESS")
 @lend_option
 @output_option
@@ -107,12 +110,13 @@ def first_settings(address: str | None) -> dict[str, str]:
     """Returns the settings in which a new node differs from the defaults. Raises ConfigInvalid."""
     from veil.base.settings.values import USUAL_POD_NETWORK
     from veil.cli.diagnosis.route_checks import free_subnet
+    from veil.cluster.dialling.address import MachineAddress
     from veil.cluster.mesh.loopback import listen_host
 
     return {
         "VEIL_NETWORK_SUBNET": str(free_subnet()),
         "VEIL_POD_NETWORK": str(USUAL_POD_NETWORK),
-        "VEIL_SERVICES_LISTEN": f"{listen_host(address or '')}:{SERVICES_PORT}",
+        "VEIL_SERVICES_LISTEN": f"{listen_host(MachineAddress.parse(address or '').host)}:{SERVICES_PORT}",
         "VEIL_STRANGERS_AS_ROOT": "no",
         **address_settings(address),
     }
@@ -204,31 +208,41 @@ def _refuse_ineffective_options(directory: Path, values: dict[str, str], registr
 
 
 def address_settings(address: str | None) -> dict[str, str]:
-    """Returns the settings for where the node listens and, with an ``address``, what it announces. Raises ConfigInvalid."""
+    """Returns the settings for where the node listens and, with an ``address``, what it announces. Raises ConfigInvalid.
+
+    A node with an empty address only dials out, and one with None announces the addresses of its machine.
+    """
+    from veil.cluster.dialling.address import MachineAddress
+    from veil.cluster.dialling.tunnel import USUAL_PORTS
     from veil.cluster.mesh.addresses import parse_place
     from veil.cluster.mesh.loopback import listen_host
     from veil.errors import ConfigInvalid
 
-    listen = f"/ip4/{listen_host(address or '')}/tcp/{PORT}"
-    if address is None:
-        return {"VEIL_LIBP2P_LISTEN": listen}
+    if not address:
+        return {"VEIL_LIBP2P_LISTEN": f"/ip4/{listen_host('')}/tcp/{PORT}" if address is None else DIALS_OUT}
+    host, tunnel_port = MachineAddress.parse(address)
+    if tunnel_port in USUAL_PORTS.values():
+        hint = f"give {host} alone, or {MachineAddress(host, 443)} to open one port for everything"
+        raise ConfigInvalid(f"--address: port {tunnel_port} is one of the node's own, and cannot be its tunnel's", hint=hint)
+    listen = f"/ip4/{listen_host(host)}/tcp/{PORT}"
     try:
-        version = ip_address(address).version
+        version = ip_address(host).version
     except ValueError:
-        if not re.fullmatch(r"[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*\.?", address):
+        if not re.fullmatch(r"[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*\.?", host):
             raise ConfigInvalid(
                 f"--address: {address!r} is neither an IP address nor a host name",
-                hint=f"without a port, which is {PORT}: 203.0.113.7",
+                hint="write it as 203.0.113.7, or with the port of a tunnel as veil.example.org:443",
             ) from None
-        place = parse_place(f"/dns/{address}/tcp/{PORT}")
+        place = parse_place(f"/dns/{host}/tcp/{PORT}")
     else:
-        place = parse_place(f"/ip{version}/{address}/tcp/{PORT}")
+        place = parse_place(f"/ip{version}/{host}/tcp/{PORT}")
         listen = listen if version == 4 else f"/ip6/::/tcp/{PORT}"
     if place.ip is not None and place.ip.is_unspecified:
         raise ConfigInvalid(
             f"--address: nobody can dial {address}", hint="leave it out: the node announces its machine's addresses"
         )
-    return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": str(place)}
+    tunnel = f",{place._replace(port=tunnel_port, is_tunnel=True)}" if tunnel_port else ""
+    return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": f"{place}{tunnel}"}
 
 
 def _make_files(directory: Path, values: dict[str, str], terms: "Terms | None") -> tuple[dict[str, Any], list[Path]]:

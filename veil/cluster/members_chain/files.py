@@ -9,13 +9,15 @@ import msgspec
 
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
+from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.dialling.tunnel import USUAL_PORTS, MemberService
 from veil.cluster.members_chain.rules.genesis import Genesis
 from veil.cluster.members_chain.rules.key_choice import KeyChoice
 from veil.cluster.mesh.loopback import listen_host
 from veil.cluster.mesh.own_address import own_address
 from veil.errors import ConfigInvalid
 
-PORT = 4003
+PORT = USUAL_PORTS[MemberService.CHAIN]
 RPC_PORT = 4005
 
 
@@ -25,6 +27,11 @@ class ChainAddress(msgspec.Struct, frozen=True):
     host: str
     port: int = PORT
     rpc_port: int = RPC_PORT
+    tunnel_port: int = 0
+
+    @property
+    def machine(self) -> MachineAddress:
+        return MachineAddress(self.host, self.tunnel_port)
 
     @property
     def rpc_host(self) -> str:
@@ -90,10 +97,11 @@ class ChainFiles:
         """Returns the stored ports, with the address that the machine has now."""
         with self._reading(self.address) as data:
             stored = msgspec.json.decode(data, type=ChainAddress)
-        return msgspec.structs.replace(stored, host=own_address(self.directory, stored.host))
+        machine = own_address(self.directory, stored.machine)
+        return msgspec.structs.replace(stored, host=machine.host, tunnel_port=machine.tunnel_port)
 
     def read_peers(self) -> dict[str, str]:
-        """Returns HOST:PORT of other members, by CometBFT's id of their peer keys."""
+        """Returns the addresses of other members (:mod:`.peer_addresses`), by CometBFT's id of their peer keys."""
         with self._reading(self.peers) as data:
             return msgspec.json.decode(data, type=dict[str, str])
 

@@ -1,6 +1,5 @@
 """Sets a machine up for a members' chain. Each function can be repeated after an interruption."""
 
-import re
 import secrets
 import time
 from collections.abc import Iterable
@@ -10,8 +9,10 @@ import msgspec
 
 from veil.base.durable import replace_file
 from veil.base.types import Address, PeerId
+from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.members_chain.files import PORT, RPC_PORT, ChainAddress, ChainFiles
-from veil.cluster.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id, with_port
+from veil.cluster.members_chain.peer_addresses import is_address, with_port, write_address
+from veil.cluster.members_chain.programs.comet_setup import comet_id
 from veil.cluster.members_chain.rules.allowance import FULL_GWEI
 from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
 from veil.errors import ConfigInvalid, Conflict
@@ -45,13 +46,14 @@ def prepare(
 ) -> str:
     """Writes what `veil chain run` needs, and returns the URL of its RPC endpoint. Raises Conflict, ConfigInvalid.
 
-    Other members reach this machine at ``host``. Each of ``peers`` has a HOST or a HOST:PORT.
+    ``host`` is the text of this machine's :class:`MachineAddress`. Each of ``peers`` has a HOST, or an address of the chain.
     """
     files = ChainFiles(directory)
-    address = ChainAddress(host, port, rpc_port)
+    machine = MachineAddress.parse(host)
+    address = ChainAddress(machine.host, port, rpc_port, machine.tunnel_port)
     known = {comet_id(peer): with_port(peer_address, PORT) for peer, peer_address in peers}
-    for peer_address in (with_port(host, port), *known.values()):
-        if not re.fullmatch(HOST_AND_PORT, peer_address):
+    for peer_address in (write_address(machine, port), *known.values()):
+        if peer_address and not is_address(peer_address):
             raise ConfigInvalid(f"{peer_address!r} is not the address of a machine", hint="give a host name or an IP address")
     if files.genesis.exists() and files.read_genesis() != genesis:
         raise _another_chain_error(files)

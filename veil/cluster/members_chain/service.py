@@ -31,6 +31,7 @@ from veil.cluster.members_chain.programs.geth import GethClient, from_hex
 from veil.cluster.members_chain.programs.install import PINNED, program
 from veil.cluster.members_chain.programs.user import ROOT_WARNING, lay_out, programs_user
 from veil.cluster.members_chain.registry import RegistryReader
+from veil.cluster.members_chain.relay import ChainRelay
 from veil.cluster.members_chain.rules.blocks import FRESH_S
 from veil.cluster.members_chain.rules.key_choice import KeyChoice, first_choice, next_choice
 from veil.cluster.members_chain.validator import OwnValidator
@@ -63,7 +64,7 @@ class ChainService:
         self._files = ChainFiles(directory)
         self._genesis = self._files.read_genesis()
         self._address = self._files.read_address()
-        self._host = self._address.host
+        self._machine = self._address.machine
         node = Identity.load(directory / "peer.key")
         self._peer = node.peer_id
         self._signer = signer
@@ -147,10 +148,12 @@ class ChainService:
         if not self._peers.choice.is_own:
             log.warning("CometBFT holds this node's key until `veil policy set --least-version %s`", OWN_CHAIN_KEYS.version)
         answer = partial(self._peers.answer, admits=application.admits_machine)
+        relay = ChainRelay(comet_setup.comet_id(self._peer), self._genesis.chain_id, application.admits_machine)
         async with (
             abci.serving(self._files.abci_socket, application),
-            port.listening(self._files.read_address(), answer) as comet_port,
-            self._comet_running(comet_port, signs=signs) as tasks,
+            port.listening(self._files.read_address(), answer, relay) as own_port,
+            self._peers.detours(own_port),
+            self._comet_running(own_port.comet[1], signs=signs) as tasks,
         ):
             await until_it_answers(self._comet.is_catching_up)
             # geth has regained all blocks from before a crash only at this point.
@@ -232,9 +235,9 @@ class ChainService:
         while True:
             self._check_room()
             note_free_space(self._files, self._clock.now_s())
-            if (address := self._files.read_address()).host != self._host:
-                self._host = address.host
-                raise _Restart(f"this machine's address is now {address.host}")
+            if (address := self._files.read_address()).machine != self._machine:
+                self._machine = address.machine
+                raise _Restart(f"this machine's address is now {address.machine}")
             with self._user.acting_on(self._files.consensus(self._genesis)) as home:
                 comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:

@@ -5,13 +5,16 @@ address everybody reaches: a wildcard stands for the addresses of all interfaces
 machine by an address that it does not have.
 """
 
+import re
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import NamedTuple
 
 from veil.base.identity import parse_peer_id, peer_id_text
 from veil.base.outbound.inside import IpAddress, is_local
 from veil.base.types import PeerId
+from veil.cluster.dialling.address import MachineAddress
 from veil.errors import ConfigInvalid
 
 ADDRESSES_MAX = 8
@@ -23,6 +26,9 @@ HOW_TO_BE_DIALLED = (
 )
 _IP_KINDS = {"ip4": IPv4Address, "ip6": IPv6Address}
 _NAME_KINDS = ("dns4", "dns6", "dns")
+_TUNNEL = "/https"
+_TUNNEL_NAME = re.compile(r"[A-Za-z0-9._-]{1,253}")
+"""A tunnel's name becomes a part of a URL."""
 
 
 class TcpAddress(NamedTuple):
@@ -32,9 +38,15 @@ class TcpAddress(NamedTuple):
     """ip4, ip6, dns4, dns6 or dns."""
     host: str
     port: int
+    is_tunnel: bool = False
+    """True for the port of a tunnel (:mod:`veil.cluster.dialling.tunnel`)."""
 
     def __str__(self) -> str:
-        return f"/{self.kind}/{self.host}/tcp/{self.port}"
+        return f"/{self.kind}/{self.host}/tcp/{self.port}{_TUNNEL * self.is_tunnel}"
+
+    @property
+    def machine(self) -> MachineAddress:
+        return MachineAddress(self.host, self.port if self.is_tunnel else 0)
 
     @property
     def ip(self) -> IpAddress | None:
@@ -48,8 +60,8 @@ class TcpAddress(NamedTuple):
 
 
 def parse_place(text: str) -> TcpAddress:
-    """Parses the multiaddr of a TCP port. Raises ConfigInvalid for anything else."""
-    parts = text.split("/")
+    """Parses the multiaddr of a TCP port, or of a tunnel. Raises ConfigInvalid for anything else."""
+    parts = text.removesuffix(_TUNNEL).split("/")
     if len(parts) == 5 and not parts[0] and parts[3] == "tcp":
         kind = parts[1]
         host = parts[2]
@@ -65,10 +77,12 @@ def parse_place(text: str) -> TcpAddress:
             raise ValueError
         if not port.isdecimal() or int(port) > 65535:
             raise ValueError
+        if text.endswith(_TUNNEL) and (not int(port) or (kind in _NAME_KINDS and not _TUNNEL_NAME.fullmatch(host))):
+            raise ValueError
     except ValueError as error:
         hint = f"write it as {_as_multiaddr(text) or FORM}"
         raise ConfigInvalid(f"{text!r} is not a multiaddr of a TCP port", hint=hint) from error
-    return TcpAddress(kind, host, int(port))
+    return TcpAddress(kind, host, int(port), text.endswith(_TUNNEL))
 
 
 def _as_multiaddr(text: str) -> str:
@@ -113,7 +127,10 @@ def check_peer_id(text: str, me: PeerId) -> None:
 
 def parse_listen(text: str) -> tuple[str, ...]:
     """Parses VEIL_LIBP2P_LISTEN, which is comma separated. Raises ConfigInvalid, which names the setting."""
-    return tuple(str(place) for place in _parse_all("VEIL_LIBP2P_LISTEN", text.split(","), None))
+    places = _parse_all("VEIL_LIBP2P_LISTEN", text.split(","), None)
+    if any(place.is_tunnel for place in places):
+        raise ConfigInvalid("VEIL_LIBP2P_LISTEN names a tunnel", hint=f"put the address with {_TUNNEL} into VEIL_LIBP2P_ANNOUNCE")
+    return tuple(str(place) for place in places)
 
 
 def parse_announce(texts: Iterable[str], me: PeerId) -> tuple[str, ...]:
@@ -125,6 +142,8 @@ def parse_announce(texts: Iterable[str], me: PeerId) -> tuple[str, ...]:
                 f"VEIL_LIBP2P_ANNOUNCE: other nodes cannot dial {place}",
                 hint=f"give the address at which other nodes reach this node, for example {FORM}",
             )
+    if len({place.port for place in places if place.is_tunnel}) > 1:
+        raise ConfigInvalid("VEIL_LIBP2P_ANNOUNCE names tunnels at several ports", hint="a node has one: keep one port")
     if len(places) > ADDRESSES_MAX:
         raise ConfigInvalid(f"VEIL_LIBP2P_ANNOUNCE: {len(places)} addresses", hint=f"at most {ADDRESSES_MAX} are published")
     return tuple(str(place) for place in places)
@@ -168,6 +187,19 @@ def published(
         place for text in bound for place in _expanded(parse_place(text), interfaces, local=local)
     ]
     return tuple(dict.fromkeys(str(place) for place in places if local or not place.is_local))[:ADDRESSES_MAX]
+
+
+def places_in(multiaddrs: Iterable[str]) -> list[TcpAddress]:
+    """Returns those that are valid."""
+    places = []
+    for text in multiaddrs:
+        with suppress(ConfigInvalid):
+            places.append(parse_place(split_peer(text.strip())[0]))
+    return places
+
+
+def tunnel_in(multiaddrs: Iterable[str]) -> MachineAddress | None:
+    return next((place.machine for place in places_in(multiaddrs) if place.is_tunnel), None)
 
 
 def leads_away(text: str) -> bool:

@@ -10,27 +10,29 @@ from ipaddress import ip_address
 from pathlib import Path
 
 from veil.base.settings.loading import ENV_FILE, read_env_file
-from veil.cluster.mesh.addresses import parse_place, split_peer
+from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.mesh.addresses import places_in, tunnel_in
 from veil.errors import ConfigInvalid
 
 SETTING = "VEIL_LIBP2P_ANNOUNCE"
 
 
-def own_address(directory: Path, stored: str) -> str:
-    """Returns the first host that the node in ``directory`` announces, or ``stored`` if it announces that too, or none."""
-    hosts = []
-    spelled = stored
+def own_address(directory: Path, stored: MachineAddress) -> MachineAddress:
+    """Returns the tunnel that the node in ``directory`` announces, or else its first host.
+
+    It keeps the ``stored`` host if the node announces that too, or none.
+    """
+    announced = []
+    spelled = stored.host
     with suppress(ConfigInvalid):  # the node reports a faulty file, which must not stop the chain for all members
-        hosts = hosts_in(read_env_file(directory / ENV_FILE).get(SETTING, "").split(","))
+        announced = read_env_file(directory / ENV_FILE).get(SETTING, "").split(",")
     with suppress(ValueError):
-        spelled = str(ip_address(stored))
-    return hosts[0] if hosts and spelled not in hosts else stored
+        spelled = str(ip_address(stored.host))
+    if not (hosts := hosts_in(announced)):
+        return stored
+    return tunnel_in(announced) or MachineAddress(stored.host if spelled in hosts else hosts[0])
 
 
 def hosts_in(multiaddrs: Iterable[str]) -> list[str]:
     """Returns the hosts of those that are valid."""
-    hosts = []
-    for text in multiaddrs:
-        with suppress(ConfigInvalid):
-            hosts.append(parse_place(split_peer(text.strip())[0]).host)
-    return hosts
+    return list(dict.fromkeys(place.host for place in places_in(multiaddrs)))

@@ -76,6 +76,7 @@ class ClusterOverview:
         report["rights"] = {namespace["metadata"]["name"]: self._rights(namespace) for namespace in self._store.list("Namespace")}
         parts.add_members(report, self._projection)
         parts.add_keys(report, self._store.list("KeyEpoch"), self._store.list("Node"))
+        parts.add_sole_way(report, self._store.list("Node"))
         try:
             async with asyncio.timeout(CHAIN_WAIT_S):
                 if ChainFiles(self._directory).genesis.exists():

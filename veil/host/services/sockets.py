@@ -6,6 +6,9 @@ import ssl
 from asyncio.sslproto import SSLProtocol
 from collections.abc import Iterable
 
+from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.dialling.dialler import dial_directly, dial_tunnel
+from veil.cluster.dialling.tunnel import MemberService
 from veil.host.services.relay import LIMIT_BYTES, Stream
 
 CONNECT_S = 2.0
@@ -23,7 +26,7 @@ _KEEPALIVE_S = 15
 
 
 async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
-    """Connects to the first of ``hosts`` that accepts, within CONNECT_S for each. Raises OSError, TimeoutError."""
+    """Connects to the first of ``hosts`` that accepts. Raises OSError, TimeoutError."""
     error: Exception = ConnectionError("it has no address")
     for host in hosts:
         try:
@@ -34,23 +37,12 @@ async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
 
 
 async def dial(host: str, port: int) -> socket.socket:
-    """Connects to one name or address, within CONNECT_S for each of its addresses. Raises OSError, TimeoutError."""
-    loop = asyncio.get_running_loop()
-    error: Exception = ConnectionError(f"{host} has no address")
-    for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
-        connection = socket.socket(family, kind, protocol)
-        try:
-            connection.setblocking(False)
-            async with asyncio.timeout(CONNECT_S):
-                await loop.sock_connect(connection, address)
-            notice_silence(connection)
-            return connection
-        except BaseException as failure:
-            connection.close()
-            if not isinstance(failure, (OSError, TimeoutError)):
-                raise
-            error = failure
-    raise error
+    """Connects to ``port`` of a name or an address, or to the same service behind the tunnel at HOST:PORT. Raises OSError."""
+    if (address := MachineAddress.parse(host)).tunnel_port:
+        return await dial_tunnel(address, MemberService.WORKLOADS)
+    connection = await dial_directly(host, port, answer_s=CONNECT_S)
+    notice_silence(connection)
+    return connection
 
 
 def notice_silence(connection: socket.socket) -> None:

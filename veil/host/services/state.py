@@ -166,7 +166,7 @@ class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
 
     peer: bytes
     hosts: tuple[str, ...]
-    """The node's addresses; none, with a token, if it waits at this node's own port."""
+    """The node's addresses, or its tunnel's HOST:PORT; none, with a token, if it waits at this node's own port."""
     port: int
     token: bytes = b""
     """If the node accepts no connections, this token leads to one that it keeps waiting (:mod:`veil.host.services.meeting`)."""
@@ -217,6 +217,16 @@ class Certificate(msgspec.Struct, frozen=True):
     pem: str
 
 
+class Tunnel(msgspec.Struct, frozen=True, kw_only=True):
+    """Says how this machine serves its tunnel (:mod:`veil.cluster.dialling.tunnel`)."""
+
+    port: int
+    pem: str
+    """A certificate, with its chain and its key."""
+    targets: dict[str, tuple[str, int]]
+    """Where each service listens on this machine."""
+
+
 class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     """All that the node tells the process that carries connections.
 
@@ -243,6 +253,7 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     """The range of all nodes' Pod addresses; empty for none."""
     gateway: GatewayState = msgspec.field(default_factory=GatewayState)
     """Empty on a machine."""
+    tunnel: Tunnel | None = None
 
 
 class StateFile:

@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 from msgspec import structs
 
-from veil.base.processes.child import environment
+from veil.base.processes.child import PROXY, environment
 from veil.base.types import ClusterId, PeerId
 from veil.errors import ContainerFailed
 from veil.host.runtime.machine.cgroups import CgroupLimits, missing_limits, move_into, set_limits
@@ -42,6 +42,7 @@ from veil.host.services.state import (
     Site,
     Space,
     StateFile,
+    Tunnel,
 )
 from veil.model.wire.codec import encode
 from veil.model.wire.network_policies import CLOSED
@@ -155,6 +156,10 @@ class CarrierSupervisor:
         return self._state.sites
 
     @property
+    def tunnel(self) -> Tunnel | None:
+        return self._state.tunnel
+
+    @property
     def proxy_status(self) -> proxy.ProxyStatus:
         """What haproxy serves, and why it does not serve everything."""
         return proxy.read_status(self._directory)
@@ -162,6 +167,11 @@ class CarrierSupervisor:
     def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:
         """Serves exactly these host names to clients from outside. Blocks. Raises OSError."""
         self._write(sites=tuple(sites), certificates=tuple(certificates), site_ports=ports)
+
+    def open_tunnel(self, tunnel: Tunnel | None) -> None:
+        """Serves this tunnel, or none. Blocks. Raises OSError."""
+        if tunnel != self.tunnel:
+            self._write(tunnel=tunnel)
 
     def tell(self, served: Iterable[ServedInstance]) -> None:
         """Tells the process that exactly these Instances are here. Blocks. Raises OSError."""
@@ -254,14 +264,16 @@ class CarrierSupervisor:
         move_into(self._cgroup, process.pid)
 
     async def close(self) -> None:
-        """Ends the process, unless it still has Instances to serve."""
-        if not self.served:
+        """Ends the process, unless it still has Instances or a tunnel to serve."""
+        if not self.served and self.tunnel is None:
             await asyncio.to_thread(end, self._directory)
 
     async def _start(self) -> ProcessId:
         output = self._directory / LOG
         command = [sys.executable, "-m", "veil.host.services.carrier.process", *self._arguments]
-        return await spawn(command, record=self._record, env=environment(), cwd=self._directory, stdout=output, stderr=output)
+        return await spawn(
+            command, record=self._record, env=environment(*PROXY), cwd=self._directory, stdout=output, stderr=output
+        )
 
 
 def end(directory: Path) -> None:
@@ -282,6 +294,8 @@ def _addressed_names(service: Service) -> Iterator[str]:
 
 
 def _version() -> str:
-    """Returns a digest of the code that the process runs: another digest is another process."""
-    sources = sorted(path for package in ("services", "uplink") for path in (Path(__file__).parents[1] / package).rglob("*.py"))
-    return hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
+    """Returns a digest of the code that the process runs, and of its proxy: another digest is another process."""
+    packages = ("host/services", "host/uplink", "cluster/dialling")
+    sources = sorted(path for package in packages for path in (Path(__file__).parents[2] / package).rglob("*.py"))
+    proxy_settings = [os.environ.get(name) for name in PROXY]
+    return hashlib.sha256(b"".join(path.read_bytes() for path in sources) + json.dumps(proxy_settings).encode()).hexdigest()[:16]

@@ -7,6 +7,7 @@ from msgspec import structs
 
 from veil.base.durable import replace_file
 from veil.base.settings.loading import ENV_FILE, read_env_file
+from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.mesh.own_address import own_address
 from veil.errors import ConfigInvalid
 from veil.model.wire.codec import Message, decode, encode
@@ -24,6 +25,7 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
     charter: Charter
     name: str
     address: str
+    """The text of a :class:`MachineAddress`."""
     share_percent: int
     rpc: str
     """The endpoints of an outside chain; empty for the members' own."""
@@ -32,6 +34,10 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
     """The settings that the command had in its environment. A new shell lacks them."""
     organisation: str = ""
     """The machine's organisation, once it is admitted and its files are complete."""
+
+    @property
+    def machine(self) -> MachineAddress:
+        return MachineAddress.parse(self.address)
 
     @property
     def is_small(self) -> bool:
@@ -52,7 +58,7 @@ def read_answers(directory: Path) -> OperatorAnswers | None:
         return None
     answers = decode(path.read_bytes(), OperatorAnswers)
     rpc = answers.rpc and (read_env_file(directory / ENV_FILE).get("VEIL_CHAIN_RPC") or answers.rpc)
-    return structs.replace(answers, address=own_address(directory, answers.address), rpc=rpc)
+    return structs.replace(answers, address=str(own_address(directory, answers.machine)), rpc=rpc)
 
 
 def members_answers(directory: Path) -> OperatorAnswers:

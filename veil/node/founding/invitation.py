@@ -16,6 +16,8 @@ from veil.base.durable import replace_file
 from veil.base.types import Address, Secret
 from veil.cluster.chain.organisations.requests import JoinKind, JoinTerms
 from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.members_chain.checkpoint import Checkpoint
 from veil.cluster.mesh.own_address import own_address
 from veil.errors import InvalidInput, WireInvalid
@@ -55,13 +57,30 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
     """The block of the registry's first event."""
     genesis: bytes
     """The digest of the members' chain; empty on an outside chain."""
-    host: Annotated[str, Meta(pattern=r"^[A-Za-z0-9.:-]+\Z")]
+    host: Annotated[str, Meta(pattern=r"^([A-Za-z0-9.:-]+|\[[A-Za-z0-9.:-]+\]:[1-9][0-9]{0,4})\Z")]
+    """The inviter's host, or [HOST]:PORT of its tunnel. The brackets make a release without tunnels refuse the line."""
     certificate: Bytes32
     """The digest of the inviter's certificate."""
     ticket_key: Bytes32
     expiry_s: Annotated[int, Meta(ge=0, le=2**36)]
     processor: bytes = b""
     """Only lines of releases before 0.9.0 have one, and it is not read."""
+
+    @property
+    def address(self) -> MachineAddress:
+        host, _, port = self.host.removeprefix("[").partition("]:")
+        return MachineAddress(host, int(port or 0))
+
+    @property
+    def services(self) -> list[MemberService]:
+        """The inviter's services that the joiner uses."""
+        has_node = self.kind is not JoinKind.WITNESS
+        has_chain = bool(self.genesis) and not isinstance(self, SmallLine)
+        return [
+            MemberService.JOINING,
+            *[MemberService.CHAIN] * has_chain,
+            *[MemberService.MESH, MemberService.WORKLOADS] * has_node,
+        ]
 
     @property
     def ticket(self) -> LocalSigner:
@@ -91,6 +110,11 @@ class SmallLine(InvitationLine, frozen=True, kw_only=True, tag="veil/invitation.
 
 
 AnyLine = InvitationLine | CheckpointLine | SmallLine
+
+
+def line_host(address: MachineAddress) -> str:
+    """Returns the inviter's ``address`` as a line has it."""
+    return f"[{address.host}]:{address.tunnel_port}" if address.tunnel_port else address.host
 
 
 def seats_in(line: InvitationLine) -> tuple[bytes, ...]:
@@ -128,6 +152,6 @@ def kept_lines(directory: Path, now_s: float) -> Iterator[InvitationLine]:
     for path in sorted((directory / FOLDER).glob("0x*")):
         with suppress(InvalidInput, FileNotFoundError):
             if (line := parse_line(path.read_text(errors="replace"))).expiry_s + KEPT_S > now_s:
-                yield structs.replace(line, host=own_address(directory, line.host))
+                yield structs.replace(line, host=line_host(own_address(directory, line.address)))
             else:
                 path.unlink()

@@ -5,38 +5,35 @@ while it keeps an invitation. The invitation pins the port's certificate.
 """
 
 import asyncio
-import errno
 import socket
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from pathlib import Path
 from typing import Annotated
 
-import aiohttp
 from aiohttp import web
 from msgspec import Meta, structs
-from yarl import URL
 
 from veil.base.identity import Identity
-from veil.base.outbound.proxies import proxy_for
 from veil.base.output.printable import printable
 from veil.base.types import Address, Clock
 from veil.cluster.chain.organisations.council import Council
 from veil.cluster.chain.organisations.requests import REQUEST_MAX_BYTES, JoinRequest
 from veil.cluster.chain.records import InvitationStatus
+from veil.cluster.dialling.dialler import dial
+from veil.cluster.dialling.tunnel import USUAL_PORTS, MemberService
 from veil.cluster.inbound.web_port import WebPort
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.mesh.loopback import EVERYWHERE, listen_host
 from veil.errors import Conflict, NodeUnavailable, NotFound, Refused, Unavailable, Untrusted, VeilError
-from veil.host.services.encryption import server_context
-from veil.model.wire.codec import Message, decode_one_of, encode
+from veil.host.services.encryption import client_context, server_context
+from veil.model.wire.codec import Message, decode_one_of, encode, sha256
 from veil.model.wire.peers.light_client import SOURCES_MAX, ChainSource
 from veil.model.wire.scalars import Bytes32, UInt
 from veil.node.founding.invitation import InvitationLine, Name, SmallLine, kept_lines
 
-PORT = 4004
+PORT = USUAL_PORTS[MemberService.JOINING]
 PATH = "/join"
-CONNECT_S = 10.0
 ANSWER_S = 90.0
 ANSWER_MAX_BYTES = 1 << 16
 ASK_AGAIN = "call the inviter. Only if this machine was never admitted: remove its directory, and join with a new invitation"
@@ -90,7 +87,7 @@ class Reception:
         if not tickets:
             await self.close()
         elif self._open is None:
-            await self._listen(lines[0].host)
+            await self._listen(lines[0].address.host)
 
     async def close(self) -> None:
         if self._open is not None:
@@ -156,42 +153,34 @@ class Reception:
 
 async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgress:
     """Sends the request, which can be repeated. Raises Refused, Untrusted, NodeUnavailable."""
-    url = URL.build(scheme="https", host=line.host, port=PORT, path=PATH)
-    body = b""
-    timeout = aiohttp.ClientTimeout(ANSWER_S, sock_connect=CONNECT_S)
-    fingerprint = aiohttp.Fingerprint(line.certificate)
     try:
-        async with (
-            aiohttp.ClientSession(timeout=timeout) as session,  # noqa: TID251 - the operator gave the invitation
-            session.post(url, data=request.to_bytes(), ssl=fingerprint, allow_redirects=False) as answer,
-        ):
-            while piece := await answer.content.read(ANSWER_MAX_BYTES - len(body)):
-                body += piece
-    except aiohttp.ServerFingerprintMismatch as error:
-        raise Untrusted(f"another machine than the inviter's answers at {line.host}", hint="call the inviter") from error
-    except (aiohttp.ClientError, OSError) as error:
-        raise NodeUnavailable(_why_unreachable(url, error)) from error
-    if answer.status == HTTPStatus.OK:
+        connection = await dial(line.address, MemberService.JOINING, PORT)
+    except OSError as error:
+        raise NodeUnavailable(str(error)) from error
+    try:
+        async with asyncio.timeout(ANSWER_S):
+            status, body = await _post(connection, line, request.to_bytes())
+    except (OSError, EOFError, ValueError, asyncio.LimitOverrunError) as error:
+        raise NodeUnavailable(f"{line.address} accepts a connection, and gives no answer") from error
+    if status == HTTPStatus.OK:
         return decode_one_of(body, JoinProgress, SmallJoinProgress)
     message = printable(body.decode(errors="replace"))
-    if answer.status == HTTPStatus.FORBIDDEN:
+    if status == HTTPStatus.FORBIDDEN:
         raise Refused(f"the inviter refuses: {message}", hint=ASK_AGAIN)
     raise NodeUnavailable(message)
 
 
-def _why_unreachable(url: URL, error: Exception) -> str:
-    """Says what happened to the connection, and which side can have caused that."""
-    inviter = f"port {url.port} of {url.host}"
-    if isinstance(error, aiohttp.ClientConnectorDNSError):
-        reason = f"this machine's DNS gives no address for {url.host}"
-    elif isinstance(error, aiohttp.ConnectionTimeoutError):
-        reason = f"{inviter} is silent: that machine is off or its node hangs, or a firewall on either side drops packets"
-    elif isinstance(error, OSError) and error.errno == errno.ENETUNREACH:
-        reason = f"there is no route from this machine to {url.host}"
-    elif isinstance(error, OSError) and error.errno in (errno.ECONNREFUSED, errno.EHOSTUNREACH):
-        reason = f"{inviter} cannot be reached: its node does not run, or a firewall on either side rejects the connection"
-    else:
-        reason = f"{inviter} gives no answer"
-    if proxy_for(str(url)):
-        return f"{reason}. HTTPS_PROXY is set, but connections between members use no proxy"
-    return reason
+async def _post(connection: socket.socket, line: InvitationLine, body: bytes) -> tuple[int, bytes]:
+    """Returns the status and the body of the inviter's answer. aiohttp's client accepts no socket that is connected already."""
+    reader, writer = await asyncio.open_connection(sock=connection, ssl=client_context(), server_hostname="")  # noqa: TID251 - the dialler has connected it
+    try:
+        if sha256(writer.get_extra_info("ssl_object").getpeercert(binary_form=True) or b"") != line.certificate:
+            raise Untrusted(f"another machine than the inviter's answers at {line.address}", hint="call the inviter")
+        writer.write(f"POST {PATH} HTTP/1.0\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+        _, status, *_ = (await reader.readuntil(b"\r\n\r\n")).split()
+        answer = b""
+        while piece := await reader.read(ANSWER_MAX_BYTES - len(answer)):
+            answer += piece
+        return int(status), answer
+    finally:
+        writer.transport.abort()

@@ -1,6 +1,7 @@
 """Builds the report of a cluster for `veil status` and the console: organisations, chain, keys, and who has to act next."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from veil.base.identity import peer_id_text
@@ -16,6 +17,7 @@ from veil.model.store.readers import ProjectionReader
 from veil.model.wire.compatibility import DIVIDED_POWER, WORK_AT_HOME
 from veil.model.wire.peers.key_renewal import FOUNDERS_MIN
 from veil.model.wire.policy import least_version_in, names_channel
+from veil.node.founding.reachable import sole_way
 from veil.node.founding.survival import ClusterMachine, borne_losses, second_machine_helps, survival, witness_helps
 
 VOTES_SHOWN_MAX = 5
@@ -37,6 +39,8 @@ def empty_report(cluster: str, founders: int) -> Obj:
         **parts,
         "keyHolders": [],
         "invitedFounders": [],
+        "dependsOn": "",
+        "closedMachines": [],
         "worksAtHome": False,
         "channel": False,
         "survives": [],
@@ -185,13 +189,26 @@ def add_keys(report: Obj, epochs: Iterable[Obj], nodes: Sequence[Obj] = ()) -> N
             report["keys"]["abstaining"] = abstaining
 
 
+def add_sole_way(report: Obj, nodes: Sequence[Obj]) -> None:
+    """Adds the one reachable machine on which others depend, if there is one."""
+    if (way := sole_way(nodes)) is not None:
+        report["dependsOn"] = way.machine
+        report["closedMachines"] = list(way.closed)
+
+
 def add_survival(report: Obj) -> None:
-    """Adds which losses the cluster bears. Call it after the chain, the members and the keys are added."""
+    """Adds which losses the cluster bears. Call it after the chain, the members, the keys and the sole way are added."""
     machines = _machines(report)
     threshold = report["keys"]["threshold"] if report["keys"] else 0
     losses = borne_losses(machines, threshold)
     report["spareMachines"] = losses.spare
     report["survives"] = survival(machines, threshold, has_channel=report["channel"])
+    if report["dependsOn"]:
+        closed = ", ".join(report["closedMachines"])
+        sentence = (
+            f"the cluster depends on one reachable machine: while {report['dependsOn']} is off, these reach nobody: {closed}"
+        )
+        report["survives"].insert(1, sentence)
     report["losses"] = {
         "borne": list(losses.borne),
         "stopBlocks": list(losses.stop_blocks),
@@ -211,6 +228,8 @@ def advice_for(report: Obj) -> list[str]:
     machines = _machines(report)
     helped = second_machine_helps(machines)
     advice = []
+    if report["dependsOn"]:
+        advice.append(f"any member: a second machine with `--address HOST:443` ends the dependence on {report['dependsOn']}")
     lacking = []
     for organisation in report["organisations"]:
         if organisation["name"] not in helped:
@@ -254,4 +273,8 @@ def _machines(report: Obj) -> list[ClusterMachine]:
         if name is None:
             name = validator["machine"] + " (no node)" * (validator["machine"] in organisations)
         machines[name] = ClusterMachine(name, validator["name"], validator["power"], holds_share=name in machines)
+    if needed := str(report["dependsOn"]):
+        machines.setdefault(needed, ClusterMachine(needed, organisations.get(needed, needed)))
+        for name in machines.keys() & report["closedMachines"]:
+            machines[name] = replace(machines[name], needs=needed)
     return sorted(machines.values(), key=lambda machine: machine.name)

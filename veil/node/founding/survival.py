@@ -24,6 +24,8 @@ class ClusterMachine:
     organisation: str
     power: int = 0
     holds_share: bool = False
+    needs: str = ""
+    """The machine through which alone it reaches the others, if there is one."""
 
 
 @dataclass(frozen=True)
@@ -49,11 +51,14 @@ def borne_losses(machines: Sequence[ClusterMachine], threshold: int) -> BorneLos
     powers = {machine.name: machine.power for machine in machines if machine.power}
     holders = {machine.name for machine in machines if machine.holds_share}
 
+    def cut_off(off: Collection[str]) -> set[str]:
+        return {machine.name for machine in machines if machine.name in off or (machine.needs and machine.needs in off)}
+
     def makes_blocks(off: Collection[str]) -> bool:
-        return not powers or has_quorum(powers, powers.keys() - off)
+        return not powers or has_quorum(powers, powers.keys() - cut_off(off))
 
     def places(off: Collection[str]) -> bool:
-        return 0 < threshold <= len(holders.difference(off))
+        return 0 < threshold <= len(holders - cut_off(off))
 
     def shortest_stop(names: Sequence[str]) -> Sequence[str]:
         return next((names[:count] for count in range(1, len(names) + 1) if not makes_blocks(names[:count])), ())
@@ -63,6 +68,8 @@ def borne_losses(machines: Sequence[ClusterMachine], threshold: int) -> BorneLos
     spare = max(0, len(holders) - threshold) if threshold else 0
     if powers:
         spare = min(spare, len(shortest_stop(strongest_first)) - 1)
+    for needed in {machine.needs for machine in machines} - {""}:
+        spare = min(spare, int(makes_blocks([needed]) and places([needed])))
     needed_organisations = []
     for organisation in dict.fromkeys(machine.organisation for machine in machines):
         own = [machine.name for machine in machines if machine.organisation == organisation]
@@ -72,7 +79,7 @@ def borne_losses(machines: Sequence[ClusterMachine], threshold: int) -> BorneLos
         spare=spare,
         borne=tuple(name for name in names if makes_blocks([name]) and places([name])),
         stop_blocks=tuple(name for name in names if not makes_blocks([name])),
-        stop_placements=tuple(name for name in names if name in holders and not places([name])),
+        stop_placements=tuple(name for name in names if holders & cut_off([name]) and not places([name])),
         stop_blocks_together=tuple(shortest_stop([name for name in strongest_first if makes_blocks([name])])),
         needed_organisations=tuple(needed_organisations),
     )
@@ -82,7 +89,7 @@ def survival(machines: Sequence[ClusterMachine], threshold: int, *, has_channel:
     """Returns in sentences which losses the cluster bears. The first sums them up."""
     losses = borne_losses(machines, threshold)
     holders = [machine.name for machine in machines if machine.holds_share]
-    is_carried = has_channel and len(holders) > threshold > 0
+    is_carried = has_channel and len(holders) > threshold > 0 and not losses.stop_placements
     sentences = [_summary(losses, is_carried=is_carried)]
     if losses.borne and not losses.spare:
         sentences.append(f"while only {_listed(losses.borne, 'or')} is off, blocks and placements go on")
@@ -105,7 +112,8 @@ def survival(machines: Sequence[ClusterMachine], threshold: int, *, has_channel:
         sentences.append(_WITH_A_CHANNEL)
     if losses.stop_placements:
         needed_holders = _listed(losses.stop_placements, "or")
-        sentences.append(f"while {needed_holders} is off, nothing is placed on partners' machines: its key share is needed")
+        lack = "too few key shares are reached" if any(machine.needs for machine in machines) else "its key share is needed"
+        sentences.append(f"while {needed_holders} is off, nothing is placed on partners' machines: {lack}")
     elif losses.borne:
         sentences.append(f"placements need {threshold} of the key shares, which are on {_listed(holders, 'and')}")
     return sentences

@@ -28,6 +28,7 @@ from veil.node.ports.feature import Features
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
 from veil.node.signin.capability import SignInCapability
+from veil.node.tunnel.capability import TunnelCapability
 from veil.node.updates.capability import UpdatesCapability
 
 CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
@@ -41,6 +42,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     MovesCapability,
     RenewalCapability,
     InvitationsCapability,
+    TunnelCapability,
     LightClientsCapability,
 )
 """These capabilities belong to the core, and so get all of its parts."""

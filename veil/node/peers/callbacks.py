@@ -11,6 +11,7 @@ import logging
 from veil.base.bounded_dict import BoundedDict
 from veil.base.identity import peer_id_text
 from veil.base.types import PeerId
+from veil.cluster.mesh.addresses import tunnel_in
 from veil.cluster.mesh.ports import PeerState
 from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
@@ -20,7 +21,7 @@ from veil.host.services.supervisor import CarrierSupervisor
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 from veil.node.peers.member import LocalMember
-from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
+from veil.node.peers.reachability import Reachability
 
 log = logging.getLogger(__name__)
 
@@ -28,6 +29,9 @@ WANTED = "service-wanted/1"
 MEETING = "service-meeting/1"
 
 THIRDS_ASKED = 3
+
+ANSWER_S = 15.0
+"""How long an answer may take. The waiter first tries each place directly, and then through its tunnel."""
 
 TOKENS_MAX = 1024
 """How many meetings are remembered for one seeking member."""
@@ -74,15 +78,17 @@ class Calling:
         for offer in (self._last_place, self._own_place, self._places_at_third_nodes):
             places = await offer(peer)
             accepted = await self._ask(peer, WANTED, ServiceWanted(places=places)) if places else ()
-            if not accepted:
-                self._agreed_places.pop(peer, None)
-            else:
-                self._agreed_places.setdefault(peer, (accepted[0], self._clock.monotonic_s() + TOKEN_S / 2))
-                hosts = (
-                    () if accepted[0].at == self._identity.peer_id else await self._reachability.locate(PeerId(accepted[0].at))
-                )
-                return ServiceAddress(peer=peer, hosts=hosts, port=accepted[0].port, token=accepted[0].token)
+            for place in accepted[:1]:
+                is_here = place.at == self._identity.peer_id
+                hosts = () if is_here else await self._hosts_of(place)
+                if is_here or hosts:
+                    self._agreed_places.setdefault(peer, (place, self._clock.monotonic_s() + TOKEN_S / 2))
+                    return ServiceAddress(peer=peer, hosts=hosts, port=place.port, token=place.token)
+            self._agreed_places.pop(peer, None)
         return None
+
+    async def _hosts_of(self, place: MeetingPlace) -> tuple[str, ...]:
+        return await self._reachability.hosts_at(PeerId(place.at), place.port)
 
     async def _last_place(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
         """Returns the place of the last meeting, if its token is valid for long enough."""
@@ -93,24 +99,25 @@ class Calling:
         return self._make_place(self._identity.peer_id, peer)
 
     async def _places_at_third_nodes(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
-        """Returns places at third nodes. This operator's nodes come first, and a hash of the pair orders the rest."""
+        """Returns places at third nodes. Those with a tunnel come first, then this operator's, and a hash orders the rest."""
         me = self._projection.node(self._identity.peer_id)
 
-        def order(third: PeerId) -> tuple[bool, bytes]:
+        def order(third: PeerId) -> tuple[bool, bool, bytes]:
             row = self._projection.node(third)
             is_own = row is not None and me is not None and row.confirmed_operator == me.operator
-            return not is_own, sha256(self._identity.peer_id + peer + third)
+            addresses = row.info.addresses if row is not None and row.info is not None else ()
+            return tunnel_in(addresses) is None, not is_own, sha256(self._identity.peer_id + peer + third)
 
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         thirds = sorted(alive - {peer, self._identity.peer_id}, key=order)[:THIRDS_ASKED]
         answers = await asyncio.gather(*(self._ask(third, MEETING, ServiceMeetingAsked(waiter=peer)) for third in thirds))
         places = [place for third, offered in zip(thirds, answers, strict=True) for place in offered if place.at == third]
-        reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
-        return tuple(place for place, is_reached in zip(places, reached, strict=True) if is_reached)
+        reached = await asyncio.gather(*map(self._hosts_of, places))
+        return tuple(place for place, hosts in zip(places, reached, strict=True) if hosts)
 
     async def _ask(self, peer: PeerId, protocol: str, question: ServiceWanted | ServiceMeetingAsked) -> tuple[MeetingPlace, ...]:
         try:
-            raw = await self._mesh.request(peer, protocol, encode(question), deadline_s=ASK_DEADLINE_S)
+            raw = await self._mesh.request(peer, protocol, encode(question), deadline_s=ANSWER_S)
             return decode(raw, MeetingPlaces).places
         except VeilError as error:
             log.debug("%s does not answer %s: %s", peer_id_text(peer)[-8:], protocol, error.message)
@@ -122,14 +129,13 @@ class Calling:
         """Starts to wait at the first offered place that this node reaches, and answers with that place."""
         sender, payload = request
         places = decode(payload, ServiceWanted).places if self._carrier is not None else ()
-        reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
-        accepted = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
-        for place in accepted:
-            hosts = await self._reachability.locate(PeerId(place.at))
+        reached = await asyncio.gather(*map(self._hosts_of, places))
+        accepted = [(place, hosts) for place, hosts in zip(places, reached, strict=True) if hosts][:1]
+        for place, hosts in accepted:
             meeting = Meeting(peer=sender, hosts=hosts, port=place.port, token=place.token)
             self._meetings[sender] = meeting, self._clock.monotonic_s()
         await self.sync()
-        return encode(MeetingPlaces(places=tuple(accepted)))
+        return encode(MeetingPlaces(places=tuple(place for place, _ in accepted)))
 
     async def sync(self) -> None:
         """Waits for the nodes that have asked lately, and for no others. Level-triggered."""

@@ -10,10 +10,12 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from veil.base.identity import peer_id_text
 from veil.base.types import Clock, PeerId
+from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.mesh.addresses import leads_away, parse_place
 from veil.cluster.mesh.ports import Mesh
 from veil.cluster.mesh.serving import AdmittedRequest, CheckedHandler, any_member
 from veil.errors import VeilError
+from veil.host.services.sockets import dial
 from veil.host.services.state import DIALS_OUT, ServiceAddress
 from veil.model.store.projection import Projection
 from veil.model.wire.codec import decode, encode
@@ -26,7 +28,6 @@ ADDRESS_S = 60.0
 """How old the port of another node may be; it keeps it over restarts."""
 
 ASK_DEADLINE_S = 5.0
-CONNECT_S = 3.0
 
 PATIENCE_S = 1.0
 """How long to wait for other nodes before programs get the addresses that are known so far."""
@@ -35,11 +36,9 @@ PATIENCE_S = 1.0
 async def answers(host: str, port: int) -> bool:
     """True if a connection to ``host`` and ``port`` is accepted."""
     try:
-        async with asyncio.timeout(CONNECT_S):
-            _, writer = await asyncio.open_connection(host, port)  # noqa: TID251 - a member's address
-    except (OSError, TimeoutError):
+        (await dial(host, port)).close()
+    except OSError:
         return False
-    writer.close()
     return True
 
 
@@ -106,7 +105,9 @@ class Reachability:
                 self._unreachable.pop(peer, None)
                 return
             address = ServiceAddress(peer=peer, hosts=await self.locate(peer) if port != DIALS_OUT else (), port=port)
-            if not await self._is_open(address.hosts, address.port):
+            if hosts := await self._usable(address.hosts, port):
+                address = ServiceAddress(peer=peer, hosts=hosts, port=port)
+            else:
                 meeting_address = await self.call(peer)
                 if meeting_address is None:
                     where = ", ".join(f"{host}:{address.port}" for host in address.hosts) or "no address"
@@ -121,20 +122,25 @@ class Reachability:
         finally:
             del self._lookups[peer]
 
-    async def reaches(self, peer: PeerId, port: int) -> bool:
-        """True if ``peer`` confirms that ``port`` is its port for services, and this node can connect to it."""
+    async def hosts_at(self, peer: PeerId, port: int) -> tuple[str, ...]:
+        """Returns where this node can connect to ``port``, if ``peer`` confirms that as its port for services."""
         try:
             if await self._port_of(peer) != port:
-                return False
+                return ()
         except VeilError:
-            return False
-        return await self._is_open(await self.locate(peer), port)
+            return ()
+        return await self._usable(await self.locate(peer), port)
 
     async def _port_of(self, peer: PeerId) -> int:
         return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServicePortReply).port
 
-    async def _is_open(self, hosts: Iterable[str], port: int) -> bool:
-        return port != DIALS_OUT and any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
+    async def _usable(self, hosts: tuple[str, ...], port: int) -> tuple[str, ...]:
+        """Returns the direct ``hosts`` if one of them accepts a connection, or else the tunnels if one of those does."""
+        tunnels = tuple(host for host in hosts if MachineAddress.parse(host).tunnel_port)
+        for kind in (tuple(host for host in hosts if host not in tunnels), tunnels):
+            if port != DIALS_OUT and any(await asyncio.gather(*(self._answers(host, port) for host in kind))):
+                return kind
+        return ()
 
     async def locate(self, peer: PeerId) -> tuple[str, ...]:
         """Returns the hosts at which the mesh has found ``peer``. An address that it merely claims may be another machine's."""

@@ -8,7 +8,7 @@ from veil.cli.diagnosis import block_checks
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.errors import VeilError
-from veil.node.founding import reception, units
+from veil.node.founding import units
 from veil.node.founding.answers import FILE, OperatorAnswers
 from veil.node.founding.report import add_chain, empty_report
 
@@ -25,13 +25,10 @@ def is_witness(answers: OperatorAnswers) -> bool:
 
 
 def not_admitted(answers: OperatorAnswers) -> CheckResult:
-    """Returns the only result of a machine that is no member yet: it has no settings, chain or node."""
+    """Returns the result of a machine that is no member yet: it has no settings, chain or node."""
     todo = _resume(answers)
     if answers.line is not None:
-        todo += (
-            f". It has to reach {answers.line.host} at TCP port {reception.PORT}, and the members have to run "
-            f"`veil approve {answers.name}`"
-        )
+        todo += f". The members have to run `veil approve {answers.name}`"
     return CheckResult("founding", Level.FAIL, f"this machine is no member of {answers.charter.cluster} yet", todo)
 
 

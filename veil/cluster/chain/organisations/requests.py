@@ -27,6 +27,9 @@ from veil.model.wire.nodes import check_possession, prove_possession
 REQUEST_MAX_BYTES = 4096
 """How long :meth:`JoinRequest.to_bytes` is at most."""
 
+NO_HOST = "only-dials-out.invalid"
+"""A machine without an address gives this as its host, because members refuse a request without one."""
+
 _TAG = b"veil/join.1"
 _LAYOUT = ("address", "(bytes32,address,bytes,bytes,bytes,bytes)")
 

@@ -9,6 +9,7 @@ import aiohttp
 
 from veil.cluster.chain.endpoints.rpc import RpcRefused
 from veil.cluster.members_chain.files import short_path
+from veil.cluster.members_chain.peer_addresses import in_claim
 from veil.errors import ChainUnavailable
 
 ANSWER_DEADLINE_S = 60.0
@@ -87,7 +88,7 @@ class CometClient:
         for peer in (await self.call("net_info"))["peers"]:
             claims = peer["node_info"]
             quiet_ns = int(peer["connection_status"]["RecvMonitor"]["Idle"])
-            peers.append(CometPeer(claims["id"], claims["listen_addr"], claims["moniker"], quiet_ns / 1e9))
+            peers.append(CometPeer(claims["id"], in_claim(claims["listen_addr"]), claims["moniker"], quiet_ns / 1e9))
         return peers
 
     async def signers(self, height: int) -> set[str]:

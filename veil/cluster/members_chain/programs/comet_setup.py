@@ -3,7 +3,6 @@
 import base64
 import hashlib
 import json
-import re
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
@@ -11,13 +10,12 @@ from typing import Any
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
 from veil.cluster.members_chain.files import ChainFiles
+from veil.cluster.members_chain.peer_addresses import as_claim, write_address
 from veil.cluster.members_chain.programs.user import ProgramsUser, lay_out, open_passage
 from veil.cluster.members_chain.rules.blocks import IDLE_S, PROPOSAL_MAX_BYTES
 from veil.cluster.members_chain.rules.genesis import Genesis
 from veil.cluster.members_chain.rules.introductions import connection_key
 from veil.cluster.members_chain.rules.power import powers_of
-
-HOST_AND_PORT = r"(\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z._-]{1,253}):[0-9]{1,5}"
 
 EVIDENCE_MAX_BYTES = 1 << 20
 
@@ -36,13 +34,6 @@ class BlockPace:
 def comet_id(key: bytes) -> str:
     """Returns CometBFT's name for the machine or the validator that has this Ed25519 key."""
     return hashlib.sha256(key).digest()[:20].hex()
-
-
-def with_port(host: str, port: int) -> str:
-    """Returns HOST:PORT, unless ``host`` is that already."""
-    if re.fullmatch(HOST_AND_PORT, host):
-        return host
-    return f"[{host.strip('[]')}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: ProgramsUser, *, port: int, signs: bool) -> list[str]:
@@ -89,7 +80,7 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace, port: int) -
         "rpc.laddr": f"unix://{files.programs.name}/{files.comet_socket.name}",
         "rpc.unsafe": True,  # for dial_peers; only the service and its programs reach the socket
         "p2p.laddr": f"tcp://{address.rpc_host}:{port}",
-        "p2p.external_address": with_port(address.host, address.port),
+        "p2p.external_address": as_claim(write_address(address.machine, address.port)),
         "p2p.addr_book_file": "data/addrbook.json",
         "p2p.addr_book_strict": False,
         "p2p.allow_duplicate_ip": True,

@@ -4,12 +4,13 @@ A probe opens a connection and reads the first byte of CometBFT's greeting. It s
 """
 
 import asyncio
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 
+from veil.cluster.dialling.dialler import dial_directly
+from veil.cluster.members_chain.peer_addresses import read_address
 from veil.cluster.members_chain.programs.comet import CometPeer
-from veil.cluster.members_chain.programs.comet_setup import HOST_AND_PORT
+from veil.cluster.members_chain.streams import stream_on
 
 PROBE_S = 2.0
 """The pause between probes, and the deadline of each."""
@@ -19,15 +20,16 @@ LONG_CUT_PROBES = 3
 
 
 async def answers(address: str) -> bool:
-    if not re.fullmatch(HOST_AND_PORT, address):
+    """True if the machine's own port greets. A tunnel notices a dead stream by itself."""
+    machine, port = read_address(address)
+    if not machine.host:
         return False
-    host, _, port = address.rpartition(":")
     try:
         async with asyncio.timeout(PROBE_S):
-            reader, writer = await asyncio.open_connection(host.strip("[]"), int(port))  # noqa: TID251 - CometBFT dials it too
+            reader, writer = await stream_on(await dial_directly(machine.host, port))
             with closing(writer):
                 return bool(await reader.read(1))
-    except (OSError, OverflowError, ValueError):
+    except OSError:
         return False
 
 

@@ -1,7 +1,7 @@
 """Dials a peer that may have several TCP addresses, some of which never answer.
 
 They are tried one after the other without waiting for the end of each (RFC 8305): an address of another private network costs
-a moment, not a timeout. Names are resolved as by every other program of the machine, /etc/hosts included.
+a moment, not a timeout. Names are resolved as by every other program of the machine, /etc/hosts included. A tunnel is tried last.
 """
 
 import contextlib
@@ -17,6 +17,9 @@ from veil.errors import MeshUnavailable
 
 STAGGER_S = 0.25
 """How long one address has before the next is tried beside it; RFC 8305's figure."""
+
+HEAD_START_S = 1.5
+"""How long the direct ways have before a tunnel is tried. That lets one lost packet be sent again."""
 
 ANSWER_TIMEOUT_S = 4.0
 """How long a TCP connection may take to open. The other machine's kernel answers that, and two packets can be sent again."""
@@ -63,7 +66,7 @@ async def first_to_answer(places: Sequence[TcpAddress], *, away: bool = False) -
 
     async def attempt(place: TcpAddress, failed: trio.Event) -> None:
         try:
-            stream = await _connect(place, away=away)
+            stream = await (_connect_tunnel(place) if place.is_tunnel else _connect(place, away=away))
         except MeshUnavailable as error:
             reasons.append(error.message)
             failed.set()
@@ -73,11 +76,13 @@ async def first_to_answer(places: Sequence[TcpAddress], *, away: bool = False) -
 
     try:
         async with trio.open_nursery() as racing:
-            for place in places:
-                failed = trio.Event()
-                racing.start_soon(attempt, place, failed)
-                with trio.move_on_after(STAGGER_S):
-                    await failed.wait()
+            failures: list[trio.Event] = []
+            for place in sorted(places, key=lambda place: place.is_tunnel):
+                with trio.move_on_after(HEAD_START_S if place.is_tunnel else STAGGER_S):
+                    for failure in failures if place.is_tunnel else failures[-1:]:
+                        await failure.wait()
+                failures.append(trio.Event())
+                racing.start_soon(attempt, place, failures[-1])
         if not answered:
             raise MeshUnavailable("; ".join(reasons) or "no known address")
         return answered.pop(0)
@@ -106,6 +111,15 @@ async def _connect(place: TcpAddress, *, away: bool) -> trio.SocketStream:
             except OSError as error:
                 reason = f"{place}: {_kernel_reason(error)}"
     raise MeshUnavailable(reason)
+
+
+async def _connect_tunnel(place: TcpAddress) -> trio.SocketStream:
+    from veil.cluster.mesh.meshd import tunnels  # it brings asyncio, which most nodes' meshd does without
+
+    try:
+        return await tunnels.connect(place.machine)
+    except OSError as error:
+        raise MeshUnavailable(str(error)) from error
 
 
 def _kernel_reason(error: OSError) -> str:

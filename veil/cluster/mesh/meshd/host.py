@@ -37,6 +37,7 @@ from multiaddr.multiaddr import Multiaddr
 from veil.base.identity import parse_peer_id, peer_id_text
 from veil.base.settings.groups import MeshLimits
 from veil.base.types import PeerId, Secret
+from veil.cluster.dialling.tunnel import is_from_tunnel
 from veil.cluster.mesh.addresses import parse_place
 from veil.cluster.mesh.capture import Capture
 from veil.cluster.mesh.meshd.circuit import RelayedConnection
@@ -267,12 +268,12 @@ class Host:
         return [connection for connection in self._network.get_connections(_id_of(peer)) if not connection.is_closed]
 
     def addresses_of(self, peer: PeerId) -> list[str]:
-        """Returns the IP addresses at the other ends of the peer's direct connections."""
+        """Returns the IP addresses at the other ends of the peer's direct connections. One through a tunnel has none."""
         direct = [
             connection for connection in self._open_connections(peer) if connection.get_connection_type() is ConnectionType.DIRECT
         ]
         remotes = [connection.muxed_conn.secured_conn.get_remote_address() for connection in direct]
-        return list(dict.fromkeys(str(remote[0]) for remote in remotes if remote is not None))
+        return list(dict.fromkeys(str(remote[0]) for remote in remotes if remote and not is_from_tunnel(str(remote[0]))))
 
     def connected(self, peer: PeerId) -> bool:
         """True if ``peer`` is connected now. :attr:`on_connection` reports that a moment later."""
@@ -347,13 +348,13 @@ class Host:
         raise MeshUnavailable(f"{peer_id_text(peer)}: {'; '.join(reasons) or 'no known address'}")
 
     async def probe_address(self, peer: PeerId, address: str) -> str:
-        """Returns the IP address at which ``peer`` answers a dial of ``address``; empty if it does not.
+        """Returns the IP address, or a tunnel's HOST:PORT, at which ``peer`` answers a dial of ``address``; empty for none.
 
         The connection ends after Noise's handshake.
         """
         try:
-            _, stream = await first_to_answer([parse_place(address)], away=not self.local)
-            ip = str(stream.socket.getpeername()[0])
+            place, stream = await first_to_answer([parse_place(address)], away=not self.local)
+            host = str(place.machine if place.is_tunnel else stream.socket.getpeername()[0])
         except (ConfigInvalid, MeshUnavailable, OSError):
             return ""
         try:
@@ -363,7 +364,7 @@ class Host:
             return ""
         finally:
             await trio.aclose_forcefully(stream)
-        return ip
+        return host
 
     async def join(self, peer: PeerId, wire: Wire, *, dialled: bool) -> None:
         """Makes ``wire``, whose bytes a neighbour passes on, a connection to ``peer``. Raises MeshUnavailable."""

@@ -32,7 +32,10 @@ class Whereabouts:
         """Each peer's proven addresses, the registered ones at that time, and until when the result is kept."""
 
     async def of(self, peer: PeerId) -> tuple[str, ...]:
-        """Returns a peer's IP addresses, those of its connections first; none if it is reached only over other members."""
+        """Returns a peer's IP addresses, those of its connections first, and its tunnel's HOST:PORT.
+
+        It returns none if the peer is reached only over other members.
+        """
         registered = self._registered(peer)
         proven, registered_then, until_s = self._known.get(peer, ((), (), 0.0))
         if trio.current_time() >= until_s or registered_then != registered:

@@ -1,17 +1,14 @@
 """These functions read certificates with their keys, as Secrets of type kubernetes.io/tls have them."""
 
 import base64
-import functools
-import os
-import ssl
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from veil.base.processes import libc
 from veil.base.types import Obj
 from veil.errors import InvalidInput
+from veil.host.services.certificate_files import load_error, read_pem
 
 CERTIFICATE = "tls.crt"
 KEY = "tls.key"
@@ -30,7 +27,7 @@ def pem_of(secret: Obj) -> str:
     if missing := [name for name in (CERTIFICATE, KEY) if not text_of(secret, name)]:
         raise InvalidInput(f"it has no {' and no '.join(missing)}")
     pem = "\n".join(text_of(secret, name).strip() for name in (CERTIFICATE, KEY)) + "\n"
-    if why := _load_error(pem):
+    if why := load_error(pem):
         raise InvalidInput(why)
     return pem
 
@@ -40,12 +37,9 @@ def pem_in(files: Sequence[Path]) -> str:
     if not files:
         raise InvalidInput("it names no Secret, and its home node has no certificate of its own (VEIL_SITE_CERTIFICATE)")
     try:
-        pem = "\n".join(path.read_text().strip() for path in files) + "\n"
-    except (OSError, UnicodeDecodeError) as error:
-        raise InvalidInput(f"its home node's certificate cannot be read: {error}") from error
-    if why := _load_error(pem):
-        raise InvalidInput(f"VEIL_SITE_CERTIFICATE of its home node: {why}")
-    return pem
+        return read_pem(files)
+    except InvalidInput as error:
+        raise InvalidInput(f"VEIL_SITE_CERTIFICATE of its home node: {error.message}") from error
 
 
 def text_of(secret: Obj | None, name: str) -> str:
@@ -54,20 +48,6 @@ def text_of(secret: Obj | None, name: str) -> str:
         return base64.b64decode((secret or {})["spec"]["data"][name]).decode("ascii", "replace")
     except (KeyError, TypeError, ValueError):
         return ""
-
-
-@functools.lru_cache(maxsize=1024)
-def _load_error(pem: str) -> str:
-    """Returns why OpenSSL cannot load the certificate, or nothing. In haproxy, a bad one would keep all sites from changing."""
-    file = libc.memfd_create("certificate")
-    try:
-        os.write(file, pem.encode())
-        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(f"/proc/self/fd/{file}", password="")
-    except (ssl.SSLError, ValueError) as error:
-        return f"its certificate and key cannot be used: {getattr(error, 'reason', None) or error}"
-    finally:
-        os.close(file)
-    return ""
 
 
 def span_of(pem: str) -> Span:

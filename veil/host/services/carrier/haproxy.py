@@ -1,4 +1,4 @@
-"""Writes what haproxy needs to serve the sites of this machine: its configuration and the files beside it. Pure.
+"""Writes what haproxy needs to serve the sites and the tunnel of this machine: its configuration and its other files. Pure.
 
 haproxy looks a host up in one table and the path below it in two others. So rules cost a request nothing, and no name that a user
 wrote stands where it could be a directive. Its worker is confined to a directory that has nothing but sockets, one for each port
@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
+from veil.cluster.dialling import tunnel
 from veil.host.services.state import CarrierState, Site, SiteRoute
 
 CONFIGURATION = "haproxy.cfg"
@@ -29,6 +30,12 @@ SUFFIXES = "suffixes.map"
 WIDER = "wider.map"
 SOCKETS = "sockets"
 """The directory to which haproxy's worker is confined."""
+
+TUNNEL = "tunnel"
+"""This names the tunnel's backend, and its socket in SOCKETS."""
+
+TUNNEL_REQUESTS_PER_S = 2000
+"""How many requests one address may send to the tunnel. A request carries what has come together within a round trip."""
 
 CONNECTIONS_MAX = 4096
 """How many connections of clients haproxy holds at a time. Each takes up to 33 kB while it transfers data."""
@@ -55,6 +62,8 @@ ANY_HOST = "*"
 _BY_SUFFIX = "s"
 """After a site's number, this names those of its routes that match hosts by suffix."""
 
+_IS_FOR_TUNNEL = f"{{ path_beg {tunnel.PATH} }}"
+
 _NO_SERVICE = 'http-request return status 503 content-type text/plain string "There is no such service.\\n"'
 
 
@@ -65,10 +74,11 @@ _PROOF = re.compile(r"[-_A-Za-z0-9]*")
 
 
 class WebPorts(NamedTuple):
-    """This machine's ports for HTTP and HTTPS; 0 for one that is not available."""
+    """This machine's ports for sites by HTTP and HTTPS, and for its tunnel; 0 for one that is not available."""
 
     http: int
     https: int
+    tunnel: int = 0
 
 
 def files(
@@ -97,7 +107,15 @@ def files(
     contents[CERTIFICATES] = _table(
         (str(directory / name), " ".join(certificate.hosts)) for name, certificate in certificates.items()
     )
+    if state.tunnel is not None and ports.tunnel:
+        contents[_tunnel_certificate(state)] = state.tunnel.pem
+    if ports.tunnel and ports.tunnel == ports.https:  # the first line is for all names that no site has a certificate for
+        contents[CERTIFICATES] = f"{directory / _tunnel_certificate(state)} !*\n{contents[CERTIFICATES]}"
     return contents | {name: certificate.pem for name, certificate in certificates.items()}
+
+
+def _tunnel_certificate(state: CarrierState) -> str:
+    return f"{TUNNEL}-{_digest(state.tunnel.pem if state.tunnel else '')}.pem"
 
 
 def socket_of(route: SiteRoute) -> str:
@@ -188,13 +206,43 @@ def _table(lines: Iterable[tuple[str, str]]) -> str:
 
 
 def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool) -> str:
+    lines = _for_sites(state, directory, ports, has_ipv6) if ports.http or ports.https else []
+    if ports.tunnel not in (0, ports.https):
+        lines += _frontend(TUNNEL, {ports.tunnel: f" ssl crt {directory / _tunnel_certificate(state)}"}, has_ipv6)
+        lines += [f"    http-request deny deny_status 404 unless {_IS_FOR_TUNNEL}", f"    default_backend {TUNNEL}-streams"]
+    if ports.tunnel:
+        lines += [
+            f"backend {TUNNEL}-streams",
+            "    stick-table type ipv6 size 20k expire 1m store http_req_rate(1s)",
+            "    http-request track-sc1 src,ipmask({},{})".format(*CLIENT_BITS),
+            f"    http-request deny deny_status 429 if {{ sc1_http_req_rate gt {TUNNEL_REQUESTS_PER_S} }}",
+            "    http-request set-header X-Real-IP %[src]",
+            f"    server carrier unix@/{TUNNEL}",
+        ]
+    settings = _GLOBAL.format(sockets=directory / SOCKETS, uid=user[0], gid=user[1], connections=CONNECTIONS_MAX)
+    return settings + "".join(f"{line}\n" for line in lines)
+
+
+def _frontend(name: str, options_by_port: dict[int, str], has_ipv6: bool) -> list[str]:
+    """Returns the beginning of a frontend: its ports, and the limit for each client."""
+    open_ports = [(port, options) for port, options in options_by_port.items() if port]
+    return [
+        f"frontend {name}",
+        *(f"    bind *:{port}{options}" for port, options in open_ports),
+        *(f"    bind :::{port} v6only{options}" for port, options in open_ports if has_ipv6),
+        "    stick-table type ipv6 size 20k expire 1m store conn_cur",
+        "    tcp-request connection track-sc0 src,ipmask({},{})".format(*CLIENT_BITS),
+        f"    tcp-request connection reject if {{ sc0_conn_cur gt {CLIENT_CONNECTIONS_MAX} }}",
+    ]
+
+
+def _for_sites(state: CarrierState, directory: Path, ports: WebPorts, has_ipv6: bool) -> list[str]:
     def look_up(name: str) -> str:
         return f"map_str({directory / name})"
 
-    tls = f" ssl strict-sni crt-list {directory / CERTIFICATES} alpn h2,http/1.1"
-    open_ports = [(port, options) for port, options in ((ports.http, ""), (ports.https, tls)) if port]
-    binds = [f"bind *:{port}{options}" for port, options in open_ports]
-    binds += [f"bind :::{port} v6only{options}" for port, options in open_ports if has_ipv6]
+    has_tunnel = bool(ports.tunnel) and ports.tunnel == ports.https
+    tls = f" ssl{'' if has_tunnel else ' strict-sni'} crt-list {directory / CERTIFICATES} alpn h2,http/1.1"
+    to_tunnel = f"    http-request set-var(txn.to) str({TUNNEL}-streams) if {{ ssl_fc }} {_IS_FOR_TUNNEL}"
     port = "" if ports.https == 443 else f":{ports.https}"
     challenge = "{ path -m reg ^/\\.well-known/acme-challenge/[-_A-Za-z0-9]+$ }"
     splits = {_backend(shares): shares for site in state.sites for shares in _by_path(site) if len(shares) > 1}
@@ -207,48 +255,42 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
     ]
     by_wider_site = [f"    http-request set-var(txn.site) var(txn.site),{look_up(WIDER)} {unrouted}", *by_path]
     wildcard_depths = {site.host.count(".") for site in state.sites if _matches_by_suffix(site)}
-    return _GLOBAL.format(sockets=directory / SOCKETS, uid=user[0], gid=user[1], connections=CONNECTIONS_MAX) + "\n".join(
-        [
-            "frontend sites",
-            *(f"    {bind}" for bind in binds),
-            "    stick-table type ipv6 size 20k expire 1m store conn_cur",
-            "    tcp-request connection track-sc0 src,ipmask({},{})".format(*CLIENT_BITS),
-            f"    tcp-request connection reject if {{ sc0_conn_cur gt {CLIENT_CONNECTIONS_MAX} }}",
-            f"    http-request deny deny_status 400 if {{ path -m reg -i {_quoted(LEAVES)} }}",
-            "    http-request set-var(txn.host) req.hdr(host),host_only,lower",
-            # an issuer of certificates asks by HTTP, and is answered whatever else is below that path
-            f"    http-request set-var(txn.proof) var(txn.host),{look_up(CHALLENGES)}",
-            "    http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].%[var(txn.proof)]"
-            f" if {{ var(txn.proof) -m found }} {challenge}",
-            f"    http-request set-var(txn.site) var(txn.host),{look_up(HOSTS)}",
-            f'    http-request set-var(txn.site) var(txn.host),regsub("^[^.]*","*"),{look_up(HOSTS)}'
-            " if !{ var(txn.site) -m found }",
-            f"    http-request set-var(txn.site) var(txn.host),map_end({directory / SUFFIXES}) if !{{ var(txn.site) -m found }}",
-            f"    http-request set-var(txn.site) str({ANY_HOST}),{look_up(HOSTS)} if !{{ var(txn.site) -m found }}",
-            f"    http-request redirect code 308 location https://%[var(txn.host)]{port}%[pathq]"
-            f" if !{{ ssl_fc }} {{ var(txn.site),{look_up(REDIRECTS)} -m found }}",
-            "    http-request set-var(txn.path) path",
-            *by_path,
-            *by_wider_site * len(wildcard_depths),
-            '    http-request return status 404 content-type text/plain string "Nobody serves this address.\\n"'
-            " if !{ var(txn.to) -m found }",
-            "    http-request set-header X-Forwarded-For %[src]",
-            "    http-request set-header X-Real-IP %[src]",
-            "    http-request set-header X-Forwarded-Host %[req.hdr(host)]",
-            "    http-request set-header X-Forwarded-Port %[dst_port]",
-            "    http-request set-header X-Forwarded-Proto http",
-            "    http-request set-header X-Forwarded-Proto https if { ssl_fc }",
-            "    http-request del-header Forwarded",
-            "    http-request del-header Proxy",  # CGI programs would take it for HTTP_PROXY
-            "    http-request del-header ^x.*_ -m reg",  # and X_Real_IP for X-Real-IP
-            "    use_backend %[var(txn.to)]",
-            f"backend {NOBODY}",
-            f"    {_NO_SERVICE}",
-            *(f"backend {name}\n    server services unix@/{name}" for name in sorted(backends)),
-            *(line for shares in splits.values() for line in _split(shares)),
-            "",
-        ]
-    )
+    return [
+        *_frontend("sites", {ports.http: "", ports.https: tls}, has_ipv6),
+        *[to_tunnel] * has_tunnel,
+        f"    http-request deny deny_status 400 if {{ path -m reg -i {_quoted(LEAVES)} }}",
+        "    http-request set-var(txn.host) req.hdr(host),host_only,lower",
+        # an issuer of certificates asks by HTTP, and is answered whatever else is below that path
+        f"    http-request set-var(txn.proof) var(txn.host),{look_up(CHALLENGES)}",
+        "    http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].%[var(txn.proof)]"
+        f" if {{ var(txn.proof) -m found }} {challenge}",
+        f"    http-request set-var(txn.site) var(txn.host),{look_up(HOSTS)}",
+        f'    http-request set-var(txn.site) var(txn.host),regsub("^[^.]*","*"),{look_up(HOSTS)}'
+        " if !{ var(txn.site) -m found }",
+        f"    http-request set-var(txn.site) var(txn.host),map_end({directory / SUFFIXES}) if !{{ var(txn.site) -m found }}",
+        f"    http-request set-var(txn.site) str({ANY_HOST}),{look_up(HOSTS)} if !{{ var(txn.site) -m found }}",
+        f"    http-request redirect code 308 location https://%[var(txn.host)]{port}%[pathq]"
+        f" if !{{ ssl_fc }} {{ var(txn.site),{look_up(REDIRECTS)} -m found }}",
+        "    http-request set-var(txn.path) path",
+        *by_path,
+        *by_wider_site * len(wildcard_depths),
+        '    http-request return status 404 content-type text/plain string "Nobody serves this address.\\n"'
+        " if !{ var(txn.to) -m found }",
+        "    http-request set-header X-Forwarded-For %[src]",
+        "    http-request set-header X-Real-IP %[src]",
+        "    http-request set-header X-Forwarded-Host %[req.hdr(host)]",
+        "    http-request set-header X-Forwarded-Port %[dst_port]",
+        "    http-request set-header X-Forwarded-Proto http",
+        "    http-request set-header X-Forwarded-Proto https if { ssl_fc }",
+        "    http-request del-header Forwarded",
+        "    http-request del-header Proxy",  # CGI programs would take it for HTTP_PROXY
+        "    http-request del-header ^x.*_ -m reg",  # and X_Real_IP for X-Real-IP
+        "    use_backend %[var(txn.to)]",
+        f"backend {NOBODY}",
+        f"    {_NO_SERVICE}",
+        *(f"backend {name}\n    server services unix@/{name}" for name in sorted(backends)),
+        *(line for shares in splits.values() for line in _split(shares)),
+    ]
 
 
 def _quoted(text: str) -> str:

@@ -1,7 +1,7 @@
 """The process that serves one node's Instances: ``python -m veil.host.services.carrier.process STATE KEY ADDRESS LISTEN``.
 
-It runs as long as the node does, and longer while there are Instances to serve. So names and connections keep working while the
-node is down or is being upgraded. It also ends when the node's directory is gone. If a process of another version takes its
+It runs as long as the node does, and longer while there are Instances or a tunnel to serve. So connections keep working while
+the node is down or is being upgraded. It also ends when the node's directory is gone. If a process of another version takes its
 ports, it ends with its last connection.
 """
 
@@ -90,7 +90,7 @@ class CurrentLookups:
 
 
 async def serve(path: Path, key: Path, address: str, listen: str) -> None:
-    """Serves until there is no Instance and no node left, or until SIGTERM. Raises OSError when another program has a port."""
+    """Serves until no Instance, tunnel or node is left, or until SIGTERM. Raises OSError when another program has a port."""
     file = StateFile(path)
     terminated = asyncio.Event()
     identity = Identity.load(key)
@@ -133,6 +133,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
         uplinks.close()
         callbacks.close()
         meetings.close()
+        await sites.close_tunnel()
         if terminated.is_set():
             sites.close()
             await asyncio.sleep(REST_S)
@@ -173,7 +174,7 @@ def _is_needed(file: StateFile) -> bool:
         state = file.read()
     except FileNotFoundError:
         return False
-    return bool(state.served) or ProcessId(*state.node).alive()
+    return bool(state.served or state.tunnel) or ProcessId(*state.node).alive()
 
 
 def main() -> None:

@@ -1,8 +1,8 @@
 """Serves the sites of this machine: haproxy accepts their requests, and hands each connection on to a service.
 
 haproxy is a process of its own, which outlives carriers as they outlive the node. A newer carrier finds it by its record, and
-gives it a new configuration. haproxy loads that without closing a port or a connection. It runs only while there is a site, and
-is needed for nothing else.
+gives it a new configuration. haproxy loads that without closing a port or a connection. It runs only while there is a site or
+a tunnel (:mod:`veil.host.services.carrier.tunnel`).
 """
 
 import asyncio
@@ -16,6 +16,7 @@ import shutil
 import socket
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from veil.base.processes import subprocesses
 from veil.base.processes.child import environment
@@ -24,12 +25,15 @@ from veil.errors import ContainerFailed
 from veil.host.runtime.machine.detached import ProcessId, spawn
 from veil.host.runtime.machine.programs import search_path
 from veil.host.services import proxy
-from veil.host.services.carrier.haproxy import CONFIGURATION, SOCKETS, WebPorts, files, socket_of
+from veil.host.services.carrier.haproxy import CONFIGURATION, SOCKETS, TUNNEL, WebPorts, files, socket_of
 from veil.host.services.carrier.lookups import HostPort, Lookups
 from veil.host.services.carrier.outgoing import Outgoing
 from veil.host.services.proxy import ProxyStatus
 from veil.host.services.relay import LIMIT_BYTES
 from veil.host.services.state import SITES_LOG, CarrierState, SiteRoute
+
+if TYPE_CHECKING:
+    from veil.host.services.carrier.tunnel import TunnelServer
 
 log = logging.getLogger(__name__)
 
@@ -53,6 +57,7 @@ class Sites:
         self._beside = beside
         self._directory = beside / DIRECTORY
         self._servers: dict[str, asyncio.Server] = {}
+        self._tunnel: TunnelServer | None = None
         self._given: dict[str, str] = {}
         """The files that this process last gave to haproxy."""
 
@@ -64,7 +69,9 @@ class Sites:
             log.info("%s cannot be trimmed: %s", SITES_LOG, error.strerror)
         state = self._lookups().state
         status = proxy.read_status(self._beside)
-        if not state.sites:
+        if state.tunnel is None:
+            await self.close_tunnel()
+        if not state.sites and state.tunnel is None:
             self.close()
             await asyncio.to_thread(proxy.stop, self._beside)
             new_status = ProxyStatus()
@@ -85,6 +92,12 @@ class Sites:
             server.close()
         self._servers.clear()
 
+    async def close_tunnel(self) -> None:
+        """Ends the streams of the tunnel. Their callers dial again, and reach the next process."""
+        if self._tunnel is not None:
+            await self._tunnel.close()
+            self._tunnel = None
+
     def stop(self) -> None:
         """Ends haproxy too, because there is nothing left to serve. Blocks until haproxy is gone."""
         self.close()
@@ -96,10 +109,13 @@ class Sites:
         if program is None:
             return ProxyStatus(reason="HaproxyMissing", message="there is no haproxy on this machine")
         await self._listen({socket_of(route): route for site in state.sites for route in site.ways if route.port})
+        if state.tunnel is not None and self._tunnel is None:
+            await self._open_tunnel()
         process = proxy.running(self._beside)
         held_ports = status.ports if process is not None else ()
-        ports = WebPorts(*(port if port in held_ports or _is_free(port) else 0 for port in state.site_ports))
-        if usable := tuple(port for port in ports if port):
+        wanted_ports = WebPorts(*(state.site_ports if state.sites else (0, 0)), state.tunnel.port if state.tunnel else 0)
+        ports = WebPorts(*(port if port in held_ports or _is_free(port) else 0 for port in wanted_ports))
+        if usable := tuple(dict.fromkeys(port for port in ports if port)):
             wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
             if process is None or wanted != self._given:
                 await self._write(program, wanted)
@@ -110,10 +126,21 @@ class Sites:
                 except ContainerFailed as error:
                     return self._failed(usable, error)
                 self._given = wanted
-        taken = [str(port) for port in state.site_ports if port not in ports]
+        taken = [str(port) for port in dict.fromkeys(wanted_ports) if port and port not in ports]
         message = f"another program uses port {' and '.join(taken)}" if taken else ""
         serves = proxy.mark(state.sites, state.certificates)
         return ProxyStatus(usable, "SitePortTaken" if taken else "", message, serves)
+
+    async def _open_tunnel(self) -> None:
+        from veil.host.services.carrier.tunnel import TunnelServer  # aiohttp would add a third to a process without a tunnel
+
+        def targets() -> dict[str, tuple[str, int]]:
+            tunnel = self._lookups().state.tunnel
+            return tunnel.targets if tunnel is not None else {}
+
+        server = TunnelServer(targets)
+        await server.start(_bound(self._directory / SOCKETS, TUNNEL))
+        self._tunnel = server
 
     def _failed(self, ports: tuple[int, ...], error: Exception) -> ProxyStatus:
         return ProxyStatus(ports if proxy.running(self._beside) else (), "NotListening", str(error))

@@ -1,0 +1,168 @@
+"""Opens a stream through a member's tunnel (:mod:`veil.cluster.dialling.tunnel`), and presents it as a socket."""
+
+import asyncio
+import functools
+import logging
+import re
+import socket
+import ssl
+from contextlib import suppress
+from http import HTTPStatus
+
+from veil.base.concurrency.retries import retrying
+from veil.base.concurrency.task_set import TaskSet, cancel_and_wait
+from veil.base.outbound.failures import why_answered, why_failed
+from veil.base.outbound.hosts import Hosts
+from veil.base.outbound.sessions import Requests
+from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.dialling.tunnel import CHUNK_BYTES, NOT_LISTENING, PATH, POLL_S, RETRY_S, TOKEN_BYTES, MemberService
+from veil.errors import Forbidden, LimitExceeded, RequestFailed
+
+log = logging.getLogger(__name__)
+
+CONNECT_S = 4.0
+OPEN_S = 8.0
+"""How long a connection may take, and how long the whole first request."""
+
+SILENCE_S = POLL_S + 10.0
+REQUEST_S = 120.0
+"""How long a request may stay without a byte of its answer, and how long it may take on a slow line."""
+
+KEPT_S = 50.0
+"""How long an idle connection is kept. haproxy ends one after 60 s."""
+
+_TOKEN = re.compile(rb"[0-9a-f]{%d}" % (2 * TOKEN_BYTES))
+_HEADERS = {"Content-Type": "application/octet-stream"}
+_FAILURES = (RequestFailed, Forbidden, LimitExceeded, TimeoutError)
+_LOOPBACK = ("127.0.0.0/8", "::1")
+
+_streams = TaskSet()
+
+
+class _Ended(Exception):
+    """The other end has closed the stream."""
+
+
+async def open_stream(address: MachineAddress, service: MemberService) -> socket.socket:
+    """Returns a socket that leads to a member's service until either end closes it. Raises ConnectionError with the reason."""
+    is_name = not re.fullmatch(r"[0-9.]+|.*:.*", address.host)
+    hosts = Hosts(() if is_name else _LOOPBACK, private=True)  # a member's name must not lead to this machine itself
+    requests = Requests(hosts, connect_s=CONNECT_S, silence_s=SILENCE_S, kept_s=KEPT_S)
+    try:
+        token = await _open(requests, address, service)
+        outer, inner = socket.socketpair()
+    except BaseException:
+        await requests.close()
+        raise
+    outer.setblocking(False)
+    inner.setblocking(False)
+    _streams.start(_TunnelStream(requests, f"https://{address}{PATH}{token}/", inner).run())
+    return outer
+
+
+async def _open(requests: Requests, address: MachineAddress, service: MemberService) -> str:
+    url = f"https://{address}{PATH}{service}"
+    try:
+        async with asyncio.timeout(OPEN_S), requests.request("POST", url, headers=_HEADERS, trust=_unchecked_tls()) as answer:
+            body = await answer.read(max_bytes=CHUNK_BYTES)
+    except _FAILURES as error:
+        raise ConnectionError(why_failed(url, error)) from None  # its text can have the proxy's login
+    if answer.status == HTTPStatus.OK and _TOKEN.fullmatch(body):
+        return body.decode()
+    if body == NOT_LISTENING:
+        raise ConnectionRefusedError(f"the tunnel at {address} answers, but that service does not run behind it")
+    raise ConnectionError(f"no tunnel answers at {address}: {why_answered(url, answer)}")
+
+
+class _TunnelStream:
+    """Copies between the socket ``local`` and the stream at ``url``."""
+
+    def __init__(self, requests: Requests, url: str, local: socket.socket) -> None:
+        self._requests = requests
+        self._url = url
+        self._local = local
+
+    async def run(self) -> None:
+        directions = [asyncio.create_task(self._upload()), asyncio.create_task(self._download())]
+        try:
+            ended, _ = await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
+            ended.pop().result()
+        except _FAILURES as error:
+            log.info("a stream through a tunnel broke: %s", why_failed(self._url, error))
+        finally:
+            await cancel_and_wait(*directions)
+            self._local.close()
+            await self._requests.close()
+
+    async def _upload(self) -> None:
+        """Returns when the local end has closed, and all its bytes have arrived."""
+        offset = 0
+        try:
+            await self._post("up/0")  # opens this direction's connection before a handshake waits for it
+            while data := await self._receive():
+                while data:
+                    taken = _count_in(await self._post(f"up/{offset}", data), offset, offset + len(data))
+                    data = data[taken - offset :]
+                    offset = taken
+        except _Ended:
+            await asyncio.Future()  # the last bytes may still be on their way down
+        with suppress(_Ended):
+            await self._post_once("end", b"")
+
+    async def _receive(self) -> bytes:
+        try:
+            return await asyncio.get_running_loop().sock_recv(self._local, CHUNK_BYTES)
+        except ConnectionResetError:
+            return b""
+
+    async def _download(self) -> None:
+        """Returns when the other end has closed, and all its bytes have arrived."""
+        offset = 0
+        with suppress(_Ended):
+            while True:
+                data = await self._post(f"down/{offset}")
+                await self._deliver(data, offset)
+                offset += len(data)
+
+    async def _deliver(self, data: bytes, offset: int) -> None:
+        """Gives the local end its bytes. While that does not read, repeated polls keep the stream open."""
+        sending = asyncio.create_task(self._send(data))
+        try:
+            while not (await asyncio.wait([sending], timeout=POLL_S))[0]:
+                await self._post(f"down/{offset}")
+        finally:
+            await cancel_and_wait(sending)
+
+    async def _send(self, data: bytes) -> None:
+        with suppress(OSError):  # the local end has closed, and the other direction ends the stream
+            await asyncio.get_running_loop().sock_sendall(self._local, data)
+
+    async def _post(self, path: str, data: bytes = b"") -> bytes:
+        retry = retrying(RequestFailed, TimeoutError, within_s=RETRY_S, first_s=0.05, most_s=2.0)
+        answer: bytes = await retry(self._post_once, path, data)
+        return answer
+
+    async def _post_once(self, path: str, data: bytes) -> bytes:
+        url = self._url + path
+        request = self._requests.request("POST", url, headers=_HEADERS, data=data, trust=_unchecked_tls())
+        async with asyncio.timeout(REQUEST_S), request as answer:
+            body = await answer.read(max_bytes=CHUNK_BYTES)
+        if answer.status == HTTPStatus.GONE:
+            raise _Ended
+        if answer.status != HTTPStatus.OK:
+            raise RequestFailed(why_answered(url, answer))
+        return body
+
+
+def _count_in(body: bytes, least: int, most: int) -> int:
+    if not re.fullmatch(rb"[0-9]{1,20}", body) or not least <= int(body) <= most:
+        raise RequestFailed("the tunnel confirms other bytes than were sent")
+    return int(body)
+
+
+@functools.cache
+def _unchecked_tls() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context

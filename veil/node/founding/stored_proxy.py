@@ -1,0 +1,49 @@
+"""Keeps the proxy of a founding command for the machine's services, which systemd starts without the shell's variables."""
+
+import os
+from pathlib import Path
+
+from veil.base.durable import replace_file
+from veil.base.outbound.proxies import proxy_url
+from veil.base.processes.child import PROXY
+from veil.base.settings import env_file
+from veil.base.settings.loading import read_env_file
+
+FILE = Path("/etc/default/veil-node")
+"""The units of the node and of the chain both read this file."""
+
+
+def stored_proxy() -> dict[str, str]:
+    """Returns the proxy's variables that the services get. Raises ConfigInvalid."""
+    return {name: value for name, value in read_env_file(FILE).items() if name in PROXY}
+
+
+def has_proxy() -> bool:
+    """True if this process has a proxy for HTTPS."""
+    return bool(_own_value("HTTPS_PROXY"))
+
+
+def use_stored_proxy() -> None:
+    """Gives this process the services' proxy in place of its own. Raises ConfigInvalid."""
+    stored = stored_proxy()
+    for name in PROXY:
+        os.environ.pop(name, None)
+    os.environ.update(stored)
+
+
+def store_proxy() -> bool:
+    """Stores this process's proxy, if it has one, for root alone. Returns True if the file changed. Raises OSError."""
+    if not has_proxy():
+        return False
+    values = {"HTTPS_PROXY": proxy_url(_own_value("HTTPS_PROXY")), "NO_PROXY": "".join(_own_value("NO_PROXY").split())}
+    stored = stored_proxy()
+    wanted = {name: values[name.upper()] for name in PROXY if name in stored or values.get(name)}
+    if wanted == stored:
+        return False
+    text = env_file.decoded(FILE.read_bytes()) if FILE.exists() else ""
+    replace_file(FILE, env_file.with_values(text, wanted).encode())
+    return True
+
+
+def _own_value(name: str) -> str:
+    return os.environ.get(name.lower(), os.environ.get(name, ""))
