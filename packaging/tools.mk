@@ -12,6 +12,7 @@ DEB_apparmor_parser := apparmor
 DEB_dockerd := docker.io
 DEB_runsc := runsc
 DEB_spin := spin
+DEB_squid := squid-openssl squid-common squid-langpack libecap3 libltdl7 libtdb1
 DEB_wireguard-go := wireguard-go
 GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
 GO_PACKAGES_cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.38.27
@@ -61,6 +62,13 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 	@echo "==> $* in $@"
 	@if command -v $* >/dev/null; then mkdir -p $@; else cd .setup && rm -f $(DEB_$*)_*.deb && apt-get download -qq $(DEB_$*) && \
 		dpkg -x $(DEB_$*)_*.deb $*.new && rm $(DEB_$*)_*.deb && mv $*.new $*; fi
+
+# Its libraries come with it. An installed Squid is no substitute: Debian's usual one cannot open TLS.
+.setup/squid: | .setup
+	@echo "==> $(TOOL) in $@"
+	@rm -rf $@.new && mkdir $@.new && cd $@.new && apt-get download -qq $(DEB_squid) && \
+		for file in *.deb; do dpkg -x "$$file" . && rm "$$file"; done
+	@mv $@.new $@
 
 # These are installed, each from its list. The test cluster's network enforces no NetworkPolicy without the enforcer.
 .setup/capture: tests/kubernetes/stories/tools.txt

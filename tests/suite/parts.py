@@ -37,6 +37,7 @@ _OIDC = _fetched("oidc", "oidc")
 _RESTIC = _fetched("restic", "restic/bin/restic")
 _RUNSC = _fetched("runsc", "runsc")
 _SPIN = _fetched("spin", "spin")
+_SQUID = _fetched("squid", "squid")
 _CONTAINERD = _built("containerd", "containerd", "containerd-shim-runc-v2")
 _GETH = _built("geth", "geth")
 _COMETBFT = _built("cometbft", "cometbft")
@@ -151,6 +152,7 @@ REST = (
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("services", workers=_several(3)),
     _integration("signatures", _COSIGN),
+    Part(name="proxy", tests=("tests/proxy",), tools=(_SQUID,), own_network=True),
     _integration("controllers"),
     _integration("ceremony", slow=("test_joint.py",)),
     _integration("suite"),
