@@ -47,6 +47,7 @@ class MemberMachine:
     council: Council
     source: Path | None = None
     """The tree of another release, whose code the machine runs."""
+    only_dials_out = False
     process: "subprocess.Popen[bytes] | None" = None
 
     def __init__(self, directory: Path, wire: Wire | None) -> None:
@@ -62,7 +63,7 @@ class MemberMachine:
 
     def begin(self, genesis: Genesis, *known: "MemberMachine") -> None:
         peers = [(one.identity.peer_id, f"{one.host}:{one.port}") for one in known]
-        prepare(self.directory, genesis, self.host, peers, port=self.port, rpc_port=self.rpc_port)
+        prepare(self.directory, genesis, "" if self.only_dials_out else self.host, peers, port=self.port, rpc_port=self.rpc_port)
         self.start()
 
     def start(self, module: Sequence[str] = ("veil", "chain", "run")) -> None:

@@ -83,6 +83,7 @@ def _fixed_records() -> Iterator[None]:
     client().__enter__().list.return_value = {"items": [key_epoch(1, "Active", EPOCH)]}
     replacements = {
         "cli.founding.report.BlockingClient": client,
+        "cli.founding.firewall.BlockingClient": client,
         "cli.founding.report.registry_read": _opening((chain, projection)),
         "cli.founding.report.council_of": AsyncMock(return_value=council),
         "cli.founding.council.own_cluster": _opening(Mock(council=council)),

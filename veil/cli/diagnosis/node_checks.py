@@ -96,6 +96,7 @@ ADVICE_BY_REASON = {
     "CdiInvalid": "write that file again with its vendor's tool, correct it or remove it (docs/how-to/use-gpus.md)",
     "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
     "HaproxyMissing": "install haproxy; until then this machine serves no Ingress and no tunnel",
+    "CertificateInvalid": "correct those files; the tunnel keeps its last certificate, and reads them again by itself",
     "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
     "NodesClosed": "instances here do not reach those of these nodes by name: have their operators let this machine connect to "
     "that TCP port (VEIL_SERVICES_LISTEN), in the firewall and at the router",

@@ -28,7 +28,7 @@ CHECKS = (
     *ADVICE,
     *("Eligible", "KeyDealers", "KeyEpoch", "KeysRenewed", "NextKeyDealers", "SealedMarks", "Versions"),
     *("ClaimSizes", "PodSecurity", "SealedByDefault", "WorkAtHome"),
-    *("founding", "update"),
+    *("founding", "update", "way"),
     *("api", "version", "settings", "keys", "addresses", "journal", "disk", "contents", "evaluator", "gitops", "lending"),
     *("chain", "contract", "finality", "clock", "blocks", "veil-chain", "voting-power", "scheduled", "registry", "channel"),
     *("runtime", "containers", "strangers", "apparmor", "routes", "pod network", "guard", "owner", "quota", "rights"),

@@ -14,6 +14,7 @@ from tests.unit.cli.diagnosis.patients import HERE, FakeRpc, a_node, chain, cond
 from tests.unit.cli.invocation import Veil
 from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
+from veil.base.identity import Identity, peer_id_text
 from veil.cli.diagnosis.founded.advice import for_founders
 from veil.cli.diagnosis.node_checks import findings
 from veil.client.command_line.check_results import CheckResult, Level
@@ -22,7 +23,7 @@ from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
 from veil.cluster.members_chain.status import ChainStatus
 from veil.cluster.members_chain.watch.verdict import ChainVerdict
-from veil.node.founding import report, units
+from veil.node.founding import report, units, ways
 from veil.node.founding.answers import OperatorAnswers, write_answers
 
 GENESIS = Genesis("test", 5, 0, "0x" + "11" * 20, (), ConsensusStart((b"a" * 32, b"b" * 32)))
@@ -34,6 +35,12 @@ NOT_FOR_FOUNDERS = re.compile(r"veil dev|administrator|KEY_ADMIN|proposer|ceremo
 
 async def checks(veil: Veil, *options: str) -> dict[str, dict[str, str]]:
     return {check["check"]: check for check in json.loads((await veil("doctor", "-o", "json", *options)).out)["checks"]}
+
+
+@pytest.fixture(autouse=True)
+def dial(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
+    monkeypatch.setattr(ways, "dial", silent := AsyncMock(side_effect=TimeoutError("it is silent")))
+    return silent
 
 
 @pytest.fixture
@@ -51,8 +58,8 @@ async def test_a_joining_machine_is_found_without_options(veil: Veil, usual: Pat
     write_answers(usual, JOINING)
     code, out, _ = await veil("doctor")
     assert (code, "no member of research yet" in out, NOT_FOR_FOUNDERS.findall(out)) == (2, True, [])
-    assert f"{LINE.host} at TCP port 4004" in out
-    assert list(await checks(veil, "--dir", str(usual))) == ["founding"]
+    assert "to the inviter: joining, the chain, the mesh, workloads: it is silent" in out
+    assert list(await checks(veil, "--dir", str(usual))) == ["founding", "way"]
     assert "founding" not in (await veil("--kubeconfig", str(usual / "another"), "doctor")).out
 
 
@@ -68,9 +75,29 @@ async def test_a_member_whose_services_are_down_is_sent_to_them(veil: Veil, dire
 
 async def test_a_witness_needs_only_its_chain(veil: Veil, usual: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write_answers(usual, replace(MEMBER, line=replace(LINE, kind=JoinKind.WITNESS)))
-    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"chain": "fail"}
+    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"chain": "fail", "way": "warn"}
     monkeypatch.setattr(report, "chain_status", AsyncMock(return_value=ChainStatus(7, 5, False, 3, ())))
-    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"blocks": "ok"}
+    assert {name: check["state"] for name, check in (await checks(veil)).items()} == {"blocks": "ok", "way": "warn"}
+
+
+async def test_each_reachable_member_is_tried_and_a_machine_without_any_way_fails(
+    veil: Veil, served: FakeNode, directory: Path, dial: AsyncMock
+) -> None:
+    write_answers(directory, replace(MEMBER, address=""))
+    await served.server.listen_unix(directory / "api.sock")
+    served.store.put(a_node("lab", HERE, condition("Registered"), condition("Dialled", "False", "NotPublished")))
+    published = {
+        "clinic": ("ByPeers", "/dns/clinic.example/tcp/4001", "/dns/clinic.example/tcp/443/https"),
+        "behind-nat": ("ByNobody", "/ip4/10.0.0.7/tcp/4001"),
+        "liar": ("ByPeers", "/ip4/169.254.169.254/tcp/80"),
+    }
+    for name, (reason, *addresses) in published.items():
+        node = a_node(name, condition("Dialled", "True", reason))
+        node["status"] |= {"addresses": addresses, "peerID": peer_id_text(Identity.generate().peer_id)}
+        served.store.put(node)
+    results = await checks(veil, "--dir", str(directory))
+    assert {str(call.args[0]) for call in dial.call_args_list} == {"clinic.example:443"}
+    assert (results["way"]["state"], results["Dialled"]["state"]) == ("fail", "ok")
 
 
 @pytest.mark.parametrize(

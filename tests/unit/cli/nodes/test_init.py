@@ -132,7 +132,7 @@ def test_others_are_told_the_address(tmp_path: Path, given: tuple[str, str], add
     ("arguments", "said"),
     [
         (["--address", "not a name"], "neither an IP address nor a host name"),
-        (["--address", "203.0.113.7:4001"], "without a port"),
+        (["--address", "203.0.113.7:4001"], "give 203.0.113.7 alone"),
         (["--name", "Site B"], "small letters, digits and dashes"),
         (["--address", "0.0.0.0"], "nobody can dial"),
         (["--registry", "{tmp}/absent"], "there is no such file"),

@@ -12,10 +12,10 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.doubles.ports import free_port
-from tests.unit.cluster.members_chain.machines import ADDRESSES, CHAIN, MEMBER, OWN, STRANGER
+from tests.unit.cluster.members_chain.machines import ADDRESSES, CHAIN, MEMBER, OWN, STRANGER, way_to
 from veil.base.identity import Identity, seal
 from veil.base.types import Secret
-from veil.cluster.members_chain import port
+from veil.cluster.members_chain import port, streams
 from veil.cluster.members_chain.files import ChainAddress, ChainFiles
 from veil.cluster.members_chain.peers import ChainPeers
 from veil.cluster.members_chain.programs.comet_setup import comet_id, node_key
@@ -29,7 +29,7 @@ from veil.cluster.members_chain.rules.introductions import (
 from veil.cluster.mesh.admission import Rate
 from veil.errors import SignatureInvalid, Untrusted
 
-GREETING = b'"' * port.GREETING_BYTES
+GREETING = b'"' * streams.GREETING_BYTES
 
 
 def request(node: Identity, key: Identity) -> bytes:
@@ -54,7 +54,7 @@ async def address() -> AsyncIterator[ChainAddress]:
 
     address = ChainAddress("127.0.0.1", free_port())
     async with port.listening(address, bytes) as inner:
-        with closing(await asyncio.start_server(greet, address.rpc_host, inner)):
+        with closing(await asyncio.start_server(greet, *inner.comet)):
             yield address
 
 
@@ -97,7 +97,7 @@ async def test_an_answer_is_bounded(address: ChainAddress, monkeypatch: pytest.M
     data = request(MEMBER, MEMBER)
     for most, answer in ((len(data), data), (len(data) - 1, None)):
         monkeypatch.setattr(port, "ANSWER_MAX_BYTES", most)
-        assert await port.ask(f"{address.host}:{address.port}", data) == answer
+        assert await port.ask(way_to(address.host, address.port), data) == answer
 
 
 async def test_a_bounded_number_of_callers_reach_cometbft(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -106,7 +106,7 @@ async def test_a_bounded_number_of_callers_reach_cometbft(address: ChainAddress,
     with closing(writer):
         assert await reader.readexactly(len(GREETING)) == GREETING
         writer.write(b'"')
-        assert await port.ask(f"{address.host}:{address.port}", request(MEMBER, MEMBER)) is None
+        assert await port.ask(way_to(address.host, address.port), request(MEMBER, MEMBER)) is None
         writer.write(b"block\n")
         assert await reader.read() == b'"BLOCK\n'
 
@@ -127,7 +127,7 @@ async def test_one_address_leaves_room_for_others(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(port, limit, value)
     address = ChainAddress("127.0.0.1", free_port())
     async with port.listening(address, bytes) as inner:
-        with closing(await asyncio.start_server(greet, address.rpc_host, inner)), ExitStack() as callers:
+        with closing(await asyncio.start_server(greet, *inner.comet)), ExitStack() as callers:
             for source, is_served in ((1, True), (1, True), (1, False), (2, True)):
                 reader, writer = await asyncio.open_connection(address.host, address.port, local_addr=(f"127.0.0.{source}", 0))
                 callers.callback(writer.close)
@@ -143,10 +143,10 @@ async def test_a_caller_that_stops_reading_is_dropped(monkeypatch: pytest.Monkey
         dropped.set()
 
     dropped = asyncio.Event()
-    monkeypatch.setattr(port, "WRITE_DEADLINE_S", 0.01)
+    monkeypatch.setattr(streams, "WRITE_DEADLINE_S", 0.01)
     address = ChainAddress("127.0.0.1", free_port())
     async with port.listening(address, bytes) as inner:
-        with closing(await asyncio.start_server(send, address.rpc_host, inner)):
+        with closing(await asyncio.start_server(send, *inner.comet)):
             _, writer = await asyncio.open_connection(address.host, address.port)
             with closing(writer):
                 writer.write(b'"')
@@ -163,7 +163,7 @@ async def test_a_dead_resolver_does_not_use_up_the_deadline(address: ChainAddres
     loop = asyncio.get_running_loop()
     monkeypatch.setattr(loop, "getaddrinfo", resolve)
     data = request(MEMBER, MEMBER)
-    assert await port.ask(f"member.example:{address.port}", data) == data
+    assert await port.ask(way_to("member.example", address.port), data) == data
 
 
 @pytest.mark.parametrize(("answer", "key"), [(None, connection_key(MEMBER)), (b"", MEMBER)])

@@ -4,6 +4,7 @@ import io
 import textwrap
 from ipaddress import ip_address
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
@@ -15,11 +16,18 @@ from veil.node.founding.answers import OperatorAnswers, write_answers
 FOUND = "found research --no-systemd --organisation clinic"
 
 
+@pytest.fixture(autouse=True)
+def _open_ways(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.cli.founding.machine.try_ways", AsyncMock(return_value=[]))
+
+
 @pytest.mark.parametrize(
     ("line", "said"),
     [
         (FOUND, "--address is missing"),
-        (f"{FOUND} --address host:4001", "neither an IP address nor a host name"),
+        (f"{FOUND} --address host:4001", "one of the node's own"),
+        (f"{FOUND} --address host:65536", "neither an IP address nor a host name"),
+        (f"{FOUND} --address=", "has to be reachable"),
         (f"{FOUND} --address 192.0.2.1", "none.sock"),
         (f"{FOUND} --address 127.0.0.1", "no other machine reaches"),
         (f"{FOUND} --address {'x' * 64}.example", "does not resolve"),
