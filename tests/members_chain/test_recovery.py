@@ -7,6 +7,7 @@ import pytest
 
 from bench.chain.member_machines import level
 from tests.members_chain.hosts import back_up, four_hosts, log, restore
+from veil.cluster.chain.organisations.founding_check import FoundingCheck, FoundingVerdict, check_founding
 
 
 @pytest.mark.timeout(360)
@@ -61,3 +62,4 @@ async def test_the_others_remove_lost_validators(tmp_path: Path, veil_chain) -> 
         assert witness.files.validator().peer_id != old_key
         await level(beta, witness)
         await hosts.check(beta, gamma, delta, witness)
+        assert await check_founding(delta.chain) == FoundingCheck(FoundingVerdict.RELEASED)

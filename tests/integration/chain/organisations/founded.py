@@ -60,11 +60,11 @@ class Founded:
 
 
 @asynccontextmanager
-async def founded_on(anvil: DevChain) -> AsyncIterator[Founded]:
+async def founded_on(anvil: DevChain, *, delay_s: int = 0) -> AsyncIterator[Founded]:
     deployer, identity, signer = LocalSigner.generate(), Identity.generate(), LocalSigner.generate()
     await anvil.fund(deployer.address)
     founder = Founder(name="alpha", identity=identity, account=signer.address)
-    deployment = await found_registry([anvil.rpc_url], deployer, founder, finality="latest", delay_s=0)
+    deployment = await found_registry([anvil.rpc_url], deployer, founder, finality="latest", delay_s=delay_s)
     async with AsyncExitStack() as closing:
         founded = Founded(anvil, deployment, {}, closing)
         await founded.add("alpha", identity, signer)

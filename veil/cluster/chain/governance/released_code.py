@@ -1,7 +1,7 @@
 """Checks that the code on a chain is this release's, byte for byte.
 
 The chain runs a constructor without keeping the code that it returns, and that code is compared with the deployed code.
-What the deployer's own constructor wrote into storage is not checked.
+That does not show what the deployer's constructor stored: see :mod:`veil.cluster.chain.organisations.founding_check`.
 """
 
 from contextlib import suppress

@@ -161,6 +161,11 @@ def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
     ]
 
 
+def uncancelled(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
+    """Returns the operations that are pending or were executed. Raises as :func:`waiting`."""
+    return waiting(timelock, [event for event in events if event.topics and _names().get(event.topics[0]) != "CallExecuted"])
+
+
 def _operation(name: bytes, timelock: Address, calls: tuple[ContractCall, ...], predecessor: bytes, salt: bytes) -> Operation:
     if name not in (id_of(calls, predecessor, salt), id_of(calls, predecessor, salt, is_batch=True)):
         raise Untrusted(

@@ -33,7 +33,7 @@ from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, write_po
 FOUNDING_GAS = 30_000_000
 """How much gas the deployer needs ether for."""
 
-_PROXY, _COUNCIL, _TIMELOCK, _CHANNEL = range(len(CODE), len(CODE) + 4)
+PROXY, COUNCIL, TIMELOCK, CHANNEL = range(len(CODE), len(CODE) + 4)
 """The deployer creates these contracts with the nonces that follow those of the implementation."""
 
 
@@ -58,7 +58,7 @@ class FoundedRegistry:
 
 def registry_address(deployer: Address) -> Address:
     """Returns the address that :func:`found_registry` gives the registry of ``deployer``, on any chain."""
-    return _created_at(deployer, _PROXY)
+    return created_at(deployer, PROXY)
 
 
 async def found_registry(
@@ -77,11 +77,11 @@ async def found_registry(
     Raises Conflict if ``deployer`` has sent anything else, NotYet while an earlier transaction stays in the pool.
     """
     name = name_word(founder.name)
-    registry, council, timelock = (_created_at(deployer.address, nonce) for nonce in (_PROXY, _COUNCIL, _TIMELOCK))
+    registry, council, timelock = (created_at(deployer.address, nonce) for nonce in (PROXY, COUNCIL, TIMELOCK))
     creations = _creations(deployer.address, delay_s)
     if channel is not None:
         creations.append(channel(registry))
-        policy = changed(policy, {"channel": bytes.fromhex(_created_at(deployer.address, _CHANNEL)[2:]), "channel_standby": True})
+        policy = changed(policy, {"channel": bytes.fromhex(created_at(deployer.address, CHANNEL)[2:]), "channel_standby": True})
     async with sending(rpc, deployer) as sender:
         await check_chain(sender.endpoints)
         await _create(sender, deployer.address, creations)
@@ -105,19 +105,19 @@ def _creations(deployer: Address, delay_s: int) -> list[bytes]:
     """Returns the creation codes by nonce. Any account may execute what the council has scheduled."""
     return [
         code_creation(CODE[0]),
-        *(code_creation(artifact, _created_at(deployer, before)) for before, artifact in enumerate(CODE[1:])),
-        proxy_creation(_created_at(deployer, _PROXY - 1), deployer),
-        code_creation("VeilCouncil", _created_at(deployer, _PROXY)),
-        timelock_creation(delay_s, [_created_at(deployer, _COUNCIL)], executors=[NOWHERE]),
+        *(code_creation(artifact, created_at(deployer, before)) for before, artifact in enumerate(CODE[1:])),
+        proxy_creation(created_at(deployer, PROXY - 1), deployer),
+        code_creation("VeilCouncil", created_at(deployer, PROXY)),
+        timelock_creation(delay_s, [created_at(deployer, COUNCIL)], executors=[NOWHERE]),
     ]
 
 
 async def _create(sender: Sender, deployer: Address, creations: Sequence[bytes]) -> None:
     sent = await _settled_nonce(sender.endpoints, deployer)
     for nonce, creation in enumerate(creations):
-        address = _created_at(deployer, nonce)
+        address = created_at(deployer, nonce)
         if nonce < sent:
-            is_there = await is_made_by(sender.endpoints, address, creation, CHANNEL_DOMAIN if nonce == _CHANNEL else "")
+            is_there = await is_made_by(sender.endpoints, address, creation, CHANNEL_DOMAIN if nonce == CHANNEL else "")
         else:
             is_there = (await sender.send(None, creation)).contract == address
         if not is_there:
@@ -145,5 +145,6 @@ async def _first_block(endpoints: Endpoints, registry: Address) -> int:
     raise ChainUnavailable(f"the endpoint lacks the first event of {registry}", hint="ask an endpoint that keeps all logs")
 
 
-def _created_at(deployer: Address, nonce: int) -> Address:
+def created_at(deployer: Address, nonce: int) -> Address:
+    """Returns the address of the contract that ``deployer`` creates with this nonce."""
     return Address(to_checksum_address(keccak(rlp.encode([bytes.fromhex(deployer[2:]), nonce]))[12:]))
