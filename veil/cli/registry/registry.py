@@ -210,6 +210,9 @@ def status(output: str, directory: Path) -> None:
 
     codeOfThisRelease lists the contracts whose code on the chain matches this release byte for byte. implementationOfRelease
     names the earlier release whose code a registry still runs.
+
+    In a founded cluster, founding is Released if a release's `veil found` made the contracts, else Altered or NotChecked.
+    With Released, timelockCalls lists what the timelock has made or scheduled since.
     """
     from veil.base.settings.loading import load_settings
     from veil.cluster.chain.governance import upgrades
@@ -217,9 +220,9 @@ def status(output: str, directory: Path) -> None:
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with administration.registry(directory, None) as chain:
             state = await upgrades.status(chain, load_settings(directory).contract_block)
-            return chain, state, await _channel_fields(chain, state)
+            return chain, state, await _channel_fields(chain, state) | await _founding_fields(chain, state)
 
-    chain, state, channel = asyncio.run(read())
+    chain, state, further_fields = asyncio.run(read())
     if state.timelock is not None:
         _warn(too_short(state.delay_s, state.terms.unbond_period_s, state.terms.resolve_period_s))
     if state.governor is not None and "governor" not in state.released:
@@ -241,7 +244,7 @@ def status(output: str, directory: Path) -> None:
         **({"governor": state.governor, "voters": list(state.voters)} if state.governor is not None else {}),
         **({"council": state.council} if state.council is not None else {}),
         "codeOfThisRelease": state.released,
-        **channel,
+        **further_fields,
         **({"implementationOfRelease": state.earlier_release} if state.earlier_release else {}),
         "endpointComplaints": chain.endpoints.complaints,
     }
@@ -253,6 +256,18 @@ def status(output: str, directory: Path) -> None:
     for name, holders in (("roles", state.roles), ("timelockRoles", state.timelock_roles)):
         fields[name] = [f"{role} {account}" for role, accounts in holders.items() for account in accounts]
     print_fields({name: "-" if value is None else value for name, value in fields.items()})
+
+
+async def _founding_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
+    """Returns how the cluster was founded. The constructors of a registry without a council are not checked."""
+    from veil.cluster.chain.organisations.founding_check import FoundingVerdict, check_founding
+
+    if state.council is None:
+        return {"founding": FoundingVerdict.NOT_CHECKED}
+    check = await check_founding(chain)
+    _warn(check.reason)
+    calls = {"timelockCalls": list(check.timelock_calls)} if check.verdict is FoundingVerdict.RELEASED else {}
+    return {"founding": check.verdict, **calls}
 
 
 async def _channel_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
