@@ -113,6 +113,7 @@ def _ask_line() -> "InvitationLine":
 
 
 async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: bool) -> None:
+    from veil.cli.founding.inspection import inspect_founding
     from veil.cli.founding.machine import ask_chain
     from veil.cli.founding.report import cluster_report
 
@@ -134,6 +135,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     if machine.answers.runs_chain:
         await machine.start_chain()
     if line.kind != "witness":
+        await inspect_founding(machine)
         await machine.start_node()
         if len((await cluster_report(machine.directory))["organisations"]) >= line.charter.founders:
             await machine.await_conditions("the node has the keys that the members made together", "KeysReady")
