@@ -8,16 +8,20 @@ from veil.cli.registry import administration
 from veil.client.command_line.output import print_warning
 from veil.cluster.chain.organisations.founding_check import FoundingVerdict, check_founding
 from veil.cluster.chain.organisations.records import read_organisations
-from veil.errors import Refused, Untrusted
+from veil.errors import ChainUnavailable, Refused, Untrusted
 
 CONFIRM = "Do you accept that, and start your node?"
 ALTERED_HINT = (
     "your node was not started. If a later release founded the cluster, update Veil. Else tell the members, and found it again"
 )
+NOT_CHECKED_HINT = (
+    "your node was not started. Run the command again; on an outside chain, with an endpoint that keeps all blocks and logs. "
+    "If that fails too, the invitation may name a false first block: tell the members"
+)
 
 
 async def inspect_founding(machine: NewMachine) -> None:
-    """Raises Untrusted if no release has founded the registry. Warns and asks about what only the operator can judge.
+    """Raises Untrusted or ChainUnavailable unless a release has founded the registry. Asks about the timelock's calls.
 
     It does nothing once the node has a kubeconfig, so that a member can always start again.
     """
@@ -34,19 +38,17 @@ async def inspect_founding(machine: NewMachine) -> None:
 
     # The inviter's word is not enough: until that block, a lone founder can still change everything.
     await machine.until("the registry lists this machine", what_is_missing, "call the inviter")
-    async with administration.registry(machine.directory, None) as chain:
-        check = await check_founding(chain)
-        if check.verdict is FoundingVerdict.ALTERED:
-            raise Untrusted(check.reason, hint=ALTERED_HINT)
-        members = [row.display_name for row in await read_organisations(chain)]
-    machine.steps.note(f"members in the registry: {', '.join(members)}")
-    if check.verdict is FoundingVerdict.NOT_CHECKED:
-        print_warning(check.reason)
-    elif check.timelock_calls:
+    with machine.steps.step("a release of Veil founded the registry"):
+        async with administration.registry(machine.directory, None) as chain:
+            check = await check_founding(chain)
+            if check.verdict is FoundingVerdict.ALTERED:
+                raise Untrusted(check.reason, hint=ALTERED_HINT)
+            if check.verdict is FoundingVerdict.NOT_CHECKED:  # an inviter can cause that, by naming a late first block
+                raise ChainUnavailable(check.reason, hint=NOT_CHECKED_HINT)
+            members = [row.display_name for row in await read_organisations(chain)]
+    machine.steps.note(f"members in the registry: {', '.join(members)}", style="bold")
+    if check.timelock_calls:
         heading = "the timelock has made or scheduled these calls since the founding, and their effect was not checked:"
         print_warning("\n".join([heading, *check.timelock_calls]))
-    else:
-        machine.steps.note("a release of Veil founded the registry, and its code and roles are as founded")
-        return
-    if machine.asks and is_attended() and not click.confirm(CONFIRM, err=True):
-        raise Refused("your node was not started", hint="ask the members, then run `veil join` again")
+        if machine.asks and is_attended() and not click.confirm(CONFIRM, err=True):
+            raise Refused("your node was not started", hint="ask the members, then run `veil join` again")

@@ -220,7 +220,7 @@ def status(output: str, directory: Path) -> None:
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with administration.registry(directory, None) as chain:
             state = await upgrades.status(chain, load_settings(directory).contract_block)
-            return chain, state, await _channel_fields(chain, state) | await _founding_fields(chain, state)
+            return chain, state, await _channel_fields(chain, state) | await _founding_fields(chain, state, directory)
 
     chain, state, further_fields = asyncio.run(read())
     if state.timelock is not None:
@@ -258,11 +258,12 @@ def status(output: str, directory: Path) -> None:
     print_fields({name: "-" if value is None else value for name, value in fields.items()})
 
 
-async def _founding_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
-    """Returns how the cluster was founded. The constructors of a registry without a council are not checked."""
+async def _founding_fields(chain: "RegistryChain", state: "Status", directory: Path) -> dict[str, Any]:
+    """Returns how the cluster was founded. The constructors of an administrator's registry are not checked."""
     from veil.cluster.chain.organisations.founding_check import FoundingVerdict, check_founding
+    from veil.node.founding.answers import FILE
 
-    if state.council is None:
+    if state.council is None and not (directory / FILE).exists():
         return {"founding": FoundingVerdict.NOT_CHECKED}
     check = await check_founding(chain)
     _warn(check.reason)

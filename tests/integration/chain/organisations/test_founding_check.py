@@ -27,6 +27,7 @@ from veil.cluster.chain.organisations.founding_check import FoundingCheck, Found
 from veil.cluster.chain.records import organisation_role, role_id
 from veil.cluster.chain.transactions.sender import Sender
 from veil.cluster.chain.transactions.signer import LocalSigner
+from veil.errors import VeilError
 
 pytestmark = pytest.mark.chain
 
@@ -124,7 +125,7 @@ async def test_a_stranger_that_registers_during_the_founding_changes_nothing(
         ("eth_getBlockByNumber", {"error": {"code": 4444, "message": "pruned history unavailable"}}),
     ],
 )
-async def test_an_endpoint_without_the_first_blocks_is_no_reason_to_refuse(founded: Founded, method: str, lack: Answer) -> None:
+async def test_an_endpoint_without_the_first_blocks_gives_no_verdict(founded: Founded, method: str, lack: Answer) -> None:
     def twist(asked: str, params: list[Any], answer: Answer) -> Answer:
         is_lacking = asked == method and (method == "eth_getLogs" or params[1])
         return {"jsonrpc": "2.0", "id": answer["id"], **lack} if is_lacking else answer
@@ -253,3 +254,30 @@ async def test_a_lone_founders_vote_is_used_up_at_once(founded: Founded) -> None
     beta = await founded.join("beta", "alpha")
     assert (await beta.council.tally(call)).votes == ()
     assert not (await alpha.council.vote(call)).made
+
+
+async def test_a_timelock_whose_creation_failed_is_found(anvil: DevChain, monkeypatch: pytest.MonkeyPatch) -> None:
+    create = founding._create
+
+    async def with_too_little_gas(sender: Sender, deployer: Address, creations: Sequence[bytes]) -> None:
+        await create(sender, deployer, creations[:TIMELOCK])
+        with pytest.raises(VeilError):
+            await sender.send(None, creations[TIMELOCK], gas=500_000)
+
+    monkeypatch.setattr(founding, "_create", with_too_little_gas)
+    assert "the creation of its timelock failed" in (await check_of_new(anvil)).reason
+
+
+async def test_one_endpoint_cannot_hide_a_call_of_the_timelock(founded: Founded) -> None:
+    def without_calls(method: str, params: list[Any], answer: Answer) -> Answer:
+        is_of_timelock = method == "eth_getLogs" and params[0]["address"].lower() == founded.deployment.timelock.lower()
+        return {**answer, "result": answer["result"][:1]} if is_of_timelock else answer
+
+    await schedule(founded, founded["alpha"].council.registry_call("grantRole", role_id(ADMIN), FRIEND))
+    async with liar(founded.anvil.rpc_url, without_calls) as url:
+        urls = [url, founded.anvil.rpc_url]
+        chain = RegistryChain(urls, founded.deployment.registry, LocalSigner.generate(), deploy_block=founded.deployment.block)
+        await chain.start()
+        check = await check_founding(chain)
+        await chain.close()
+    assert len(check.timelock_calls) == 1

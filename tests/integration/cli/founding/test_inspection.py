@@ -12,14 +12,14 @@ from tests.integration.chain.organisations.altered import FRIEND, plant_in_counc
 from tests.integration.chain.organisations.founded import Founded, founded_on
 from tests.integration.cli.registry_place import Place
 from tests.unit.node.founding.lines import CHARTER, LINE
-from veil.base.settings.loading import write_settings
+from veil.base.settings.loading import read_env_file, write_settings
 from veil.cli.founding import inspection
 from veil.cli.founding.join import _join
 from veil.cli.founding.machine import NewMachine
 from veil.cluster.chain.governance.deploy import ADMIN
 from veil.cluster.chain.governance.time_to_leave import DELAY_S
 from veil.cluster.chain.records import role_id
-from veil.errors import Refused, Untrusted
+from veil.errors import ChainUnavailable, Refused, Untrusted
 from veil.node.founding.answers import OperatorAnswers
 
 pytestmark = pytest.mark.chain
@@ -74,6 +74,11 @@ async def test_planted_storage_keeps_a_new_node_from_starting(place: Place, monk
         _, out, err = await place.veil("registry", "status", "--dir", str(place.home))
         assert "Altered" in out
         assert "warning: no known release" in err
+
+        late = {"VEIL_CONTRACT_BLOCK": str(founded.deployment.block + 1)}  # as a lying invitation would have it
+        write_settings(place.home, read_env_file(place.home / "node.env") | late)
+        with pytest.raises(ChainUnavailable, match="was not checked"):
+            await join(place, founded)
 
         (place.home / "kubeconfig").touch()  # a member can always start again
         with pytest.raises(NodeStarts):

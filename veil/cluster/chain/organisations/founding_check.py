@@ -22,7 +22,8 @@ from veil.cluster.chain.events.logs import RawLog, in_chain, topic_of
 from veil.cluster.chain.events.plain_logs import PlainLogs
 from veil.cluster.chain.governance.call_text import described
 from veil.cluster.chain.governance.deploy import ADMIN, DAILY_ROLES
-from veil.cluster.chain.governance.timelock_events import uncancelled
+from veil.cluster.chain.governance.timelock import Operation
+from veil.cluster.chain.governance.timelock_events import answers_of_all, uncancelled
 from veil.cluster.chain.organisations.founding import COUNCIL, PROXY, TIMELOCK, created_at
 from veil.cluster.chain.queries import code_at
 from veil.cluster.chain.records import organisation_role, role_id
@@ -173,9 +174,23 @@ def _from_both_ends(first: int, last: int) -> Iterator[int]:
 
 
 async def _timelock_calls(endpoints: Endpoints, timelock: Address, first: int) -> tuple[str, ...]:
-    reader = PlainLogs(endpoints, timelock)
-    operations = uncancelled(timelock, await reader.between(first, await reader.newest_block()))
-    return tuple(f"{described(call.data)} at {call.to}" for operation in operations for call in operation.calls)
+    """Returns the calls that any endpoint shows: the registry's hash chain does not cover the timelock's events."""
+    if not await code_at(endpoints, timelock):
+        raise DigestMismatch("the creation of its timelock failed")
+
+    async def operations_at(url: str) -> list[Operation]:
+        endpoint = Endpoints([url], registry=timelock)
+        try:
+            reader = PlainLogs(endpoint, timelock)
+            events = await reader.between(first, await reader.newest_block())
+        finally:
+            await endpoint.close()
+        if not events:  # its constructor has some
+            raise ChainUnavailable("the endpoint does not have the timelock's events")
+        return uncancelled(timelock, events)
+
+    operations = {operation.id: operation for answer in await answers_of_all(endpoints, operations_at) for operation in answer}
+    return tuple(f"{described(call.data)} at {call.to}" for operation in operations.values() for call in operation.calls)
 
 
 def _account(event: RawLog) -> Address:
