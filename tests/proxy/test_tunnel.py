@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+import traceback
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
@@ -16,14 +17,17 @@ from tests.integration.services.site_machine import a_certificate
 from tests.proxy.squid import WHY_NOT, Rules, Squid, squid
 from tests.proxy.tunnel_machine import HOST, PUBLIC, SERVICE, TunnelMachine, talking, tunnel_machine
 from tests.waiting import until
+from veil.base.outbound.hosts import ANYWHERE
+from veil.base.outbound.sessions import Requests
 from veil.base.processes.child import PROXY
 from veil.cluster.dialling.dialler import dial, dial_tunnel, is_tunnelled
 from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.mesh.addresses import parse_place
+from veil.errors import RequestFailed
 
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)
 
-PASSWORD = "s3cr@t/#"
+PASSWORD = "s3cr@t/#€"
 DATA = random.Random(1).randbytes(12 << 20)
 
 StartProxy = Callable[..., Squid]
@@ -114,6 +118,20 @@ async def test_a_faulty_proxy_is_told_without_its_login(
     with pytest.raises(ConnectionError, match=reason) as raised:
         await dial_tunnel(clinic.by_name, SERVICE)
     assert "s3cret" not in str(raised.value)
+
+
+@pytest.mark.parametrize("written", ["", "http://lab:s3cret"])
+async def test_no_error_of_a_request_has_the_login(
+    start_proxy: StartProxy, monkeypatch: pytest.MonkeyPatch, written: str
+) -> None:
+    """The errors of images and of Git reach tenants."""
+    start_proxy()
+    if written:
+        monkeypatch.setenv("HTTPS_PROXY", written)
+    with pytest.raises(RequestFailed, match="not of the form" if written else "403") as raised:
+        async with Requests(ANYWHERE, connect_s=10, silence_s=10) as requests, requests.request("GET", "https://r.example/"):
+            pass
+    assert "s3cr" not in "".join(traceback.format_exception(raised.value))
 
 
 async def test_the_mesh_connects_through_a_proxy_that_opens_tls(

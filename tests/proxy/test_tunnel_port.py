@@ -3,12 +3,16 @@
 import asyncio
 import socket
 import ssl
+import subprocess
+import time
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
 
+from tests.integration.services.site_machine import a_certificate
 from tests.proxy.tunnel_machine import PUBLIC, SERVICE, TunnelMachine, talking, tunnel_machine
 from tests.waiting import until
 from veil.cluster.dialling import tunnel_client
@@ -67,6 +71,38 @@ async def test_streams_are_bounded(clinic: TunnelMachine, monkeypatch: pytest.Mo
     assert (await post(clinic, SERVICE))[0] == 200
 
 
+async def test_a_full_tunnel_ends_streams_that_are_only_held(clinic: TunnelMachine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tunnel, "STREAMS_MAX", 1)
+    monkeypatch.setattr(tunnel, "UNCONFIRMED_S", 0.0)
+    held = await token_of(clinic)
+    await post(clinic, f"{held}/down/0")
+    assert [(await post(clinic, path))[0] for path in (SERVICE, f"{held}/down/0")] == [200, 410]
+
+
+async def test_http2_gives_an_address_no_more_open_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(haproxy, "CLIENT_CONNECTIONS_MAX", 3)
+    monkeypatch.setattr(tunnel, "POLL_S", 2.0)
+    async with tunnel_machine(tmp_path) as clinic:
+        await clinic.machine.serve(clinic.machine.site("shop.example"))
+        token = await token_of(clinic)
+        _, first_line = await post(clinic, f"{token}/down/0")
+        urls = [f"https://{clinic.by_address}{PATH}{token}/down/{len(first_line)}"] * 8
+        options = ["-sk", "--http2", "--parallel", "--noproxy", "*", "-XPOST", "-w", "%{stderr}%{http_version} %{http_code}\n"]
+        curl = await asyncio.to_thread(subprocess.run, ["curl", *options, *urls], capture_output=True, text=True)
+    assert (curl.stderr.count("2 200\n"), curl.stderr.count("2 429\n")) == (3, 5)
+
+
+async def test_a_lying_tunnel_keeps_no_stream_and_no_caller_busy(clinic: TunnelMachine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tunnel._Stream, "take", take := AsyncMock(return_value=0))
+    monkeypatch.setattr(tunnel._Stream, "give", give := AsyncMock(return_value=b""))
+    monkeypatch.setattr(tunnel_client, "RETRY_S", 0.3)
+    began_s = time.monotonic()
+    with await dial_tunnel(clinic.by_address, SERVICE) as connection:
+        connection.send(b"introduction")
+    await until(lambda: not tunnel_client._streams, every_s=0.05)
+    assert take.call_count + give.call_count <= 4 + 2 * (time.monotonic() - began_s) / tunnel_client.IDLE_PAUSE_S
+
+
 async def test_one_address_sends_a_bounded_number_of_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(haproxy, "TUNNEL_REQUESTS_PER_S", 1)
     async with tunnel_machine(tmp_path) as clinic:
@@ -108,6 +144,7 @@ async def test_an_end_that_does_not_read_slows_the_other_and_loses_nothing(
 ) -> None:
     for module in (tunnel, tunnel_client):
         monkeypatch.setattr(module, "POLL_S", 0.05)
+    monkeypatch.setattr(tunnel_client, "IDLE_PAUSE_S", 0.05)
     requests = []
     post_once = tunnel_client._TunnelStream._post_once
 
@@ -142,7 +179,8 @@ async def test_a_web_site_comes_and_goes_at_the_same_port(clinic: TunnelMachine)
 
     async with talking(await dial_tunnel(clinic.by_address, SERVICE)) as (reader, writer):
         certificate = Certificate(("shop.example",), PUBLIC.issue("shop.example"))
-        status = await machine.serve(machine.site("shop.example"), certificates=(certificate,))
+        untrusted = Certificate(("clinic.example",), a_certificate("clinic.example"))
+        status = await machine.serve(machine.site("shop.example"), certificates=(certificate, untrusted))
         assert (status.ports, status.reason) == ((machine.http, machine.https), "")
         assert b'"path": "/cart"' in await visit("shop.example")
         assert b" 404 " in await visit("clinic.example")

@@ -35,7 +35,7 @@ class TunnelMachine:
         self.may_read.set()
 
     async def lead_to(self, targets: dict[str, tuple[str, int]], pem: str = "") -> None:
-        tunnel = Tunnel(port=self.machine.https, pem=pem or PUBLIC.issue(HOST), targets=targets)
+        tunnel = Tunnel(port=self.machine.https, pem=pem or PUBLIC.issue(HOST), targets=targets, name=HOST)
         self.machine.state = structs.replace(self.machine.state, tunnel=tunnel)
         assert (await self.machine.serve()).ports == (tunnel.port,)
 

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 import aiohttp
 
 from veil.base.outbound.answers import ServerAnswer
-from veil.base.outbound.proxies import proxy_for, proxy_place
+from veil.base.outbound.proxies import NOT_A_PROXY, proxy_for, proxy_place
 from veil.base.outbound.reasons import why_unconnected
 from veil.errors import Forbidden, VeilError
 
@@ -29,7 +29,7 @@ def why_failed(url: str, error: BaseException) -> str:
     if proxy is None:
         return why_unconnected(parts.hostname or "", parts.port or _HTTPS_PORT, cause)
     if (place := proxy_place(proxy)) is None:
-        return "HTTPS_PROXY is not of the form http://USER:PASSWORD@HOST:PORT"
+        return NOT_A_PROXY
     name = "the proxy {}:{}".format(*place)
     if isinstance(cause, aiohttp.ClientHttpProxyError):
         meaning = _meaning(cause.status, has_login="@" in proxy)

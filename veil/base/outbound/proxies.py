@@ -1,9 +1,15 @@
 """Finds the proxy for a request to the outside, from HTTPS_PROXY, HTTP_PROXY and NO_PROXY (and their lower-case forms)."""
 
+import base64
+import os
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import quote, unquote_to_bytes, urlsplit
 from urllib.request import getproxies, proxy_bypass
+
+from veil.errors import RequestFailed
+
+NOT_A_PROXY = "the proxy is not of the form http://USER:PASSWORD@HOST:PORT"
 
 _USUAL_PORTS = {"http": 80, "https": 443}
 
@@ -22,8 +28,18 @@ def proxy_url(text: str) -> str:
     """Returns a proxy as people write it in the form that libraries read: with a scheme, and with its login encoded."""
     scheme, has_scheme, rest = text.strip().partition("://")
     login, has_login, place = (rest if has_scheme else scheme).rpartition("@")
-    encoded = ":".join(quote(unquote(part), safe="") for part in login.split(":", 1))
+    encoded = ":".join(quote(unquote_to_bytes(os.fsencode(part)), safe="") for part in login.split(":", 1))
     return f"{scheme if has_scheme else 'http'}://{encoded}{has_login}{place}"
+
+
+def split_login(proxy: str) -> tuple[str, dict[str, str]]:
+    """Returns a proxy's URL without its login, and the header for that. Libraries put the URL into their errors."""
+    scheme, _, rest = proxy.partition("://")
+    login, _, place = rest.rpartition("@")
+    if proxy_place(proxy) is None:  # without its host, the password would stand where the port belongs
+        raise RequestFailed(NOT_A_PROXY, hint="correct that variable of the node")
+    pair = unquote_to_bytes(login if ":" in login else f"{login}:")
+    return f"{scheme}://{place}", {"Proxy-Authorization": f"Basic {base64.b64encode(pair).decode()}"} if login else {}
 
 
 def proxy_place(proxy: str) -> tuple[str, int] | None:

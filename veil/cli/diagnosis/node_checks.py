@@ -269,7 +269,13 @@ def _check_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckRes
     if relayed_others:
         single_relay_note = f"; without {in_reach[0]} they lose each other" if len(relayed) > 1 and len(in_reach) == 1 else ""
         message = f"no member can dial {', '.join(relayed_others)}: other members relay their messages{single_relay_note}"
-        yield CheckResult(_DIALLED, Level.WARN, message, "see what `veil doctor` says there")
+        closed = [node for node in others if node["metadata"]["name"] in relayed_others]
+        if any(_conditions(node)[_DIALLED].get("reason") != "NotPublished" for node in closed):
+            yield CheckResult(_DIALLED, Level.WARN, message, "see what `veil doctor` says there")
+        elif single_relay_note:
+            yield CheckResult(_DIALLED, Level.WARN, message, "add a second reachable machine, with `--address HOST:443`")
+        else:
+            yield CheckResult(_DIALLED, Level.OK if in_reach else Level.WARN, message)
 
 
 def _check_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:

@@ -26,7 +26,8 @@ def rules_for(directory: Path, line: InvitationLine) -> list[Obj]:
         nodes = client.list(NODES)["items"]
     for node in nodes:
         addresses = node["status"].get("addresses", ())
-        if (places := places_in(addresses)) and node["metadata"]["name"] != answers.name and dialled_reason(node) != "ByNobody":
+        places = [place for place in places_in(addresses) if place.machine.is_valid]
+        if places and node["metadata"]["name"] != answers.name and dialled_reason(node) != "ByNobody":
             rules.append(firewall_rule(source, tunnel_in(addresses) or places[0].machine, services) | {"required": False})
     if not answers.machine.host:
         print_warning(f"this machine only dials out, so {line.name} has to be in its network. If not, invite on a reachable one")

@@ -143,7 +143,7 @@ class NewMachine:
             trials = await try_ways(line.address, usual_ports(line.services))
             closed = [trial for trial in trials if not trial.is_open]
             if any(trial.service in (MemberService.JOINING, MemberService.CHAIN) for trial in closed):
-                hint = "have that side allow it, by the rules that `veil invite` printed, and run the command again"
+                hint = "mend that on the side that is named (docs/how-to/join-from-behind-a-proxy.md), and run the command again"
                 raise NodeUnavailable("\n".join(describe(closed)), hint=hint)
             return trials
 

@@ -50,17 +50,17 @@ class RestoredMachine:
         self._text = env_file.decoded(self._entries.get(ENV_FILE) or b"")
         self._saved_settings = env_file.parse(self._text, Path(ENV_FILE), ()).values
         self._old_address = _announced_host(self._saved_settings)
-        self._place = None if address is None else places_in(address_settings(address)[SETTING].split(","))[0]
+        self._place = places_in(address_settings(address)[SETTING].split(","))[0] if address else None
         self._settings = in_directory(self._saved_settings, backup.head.directory, str(directory))
-        self._tunnel = tunnel_in(self._settings.get(SETTING, "").split(","))
-        if MachineAddress.parse(address or "").tunnel_port not in (0, self._tunnel and self._tunnel.tunnel_port):
-            raise ConfigInvalid("a restore keeps the backup's ports", hint=f"give --address without a port, or set {SETTING}")
         if address and self._settings.get("VEIL_LIBP2P_LISTEN") == DIALS_OUT:
             self._settings |= address_settings(address)
         if self._place is not None:
             self._settings = at_address(self._settings, self._old_address, self._place)
         self._settings |= {name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys() - {"VEIL_DIR"}}
         self._address = _announced_host(self._settings)
+        self._tunnel = tunnel_in(self._settings.get(SETTING, "").split(","))
+        if MachineAddress.parse(address or "").tunnel_port not in (0, self._tunnel and self._tunnel.tunnel_port):
+            raise ConfigInvalid("a restore keeps the backup's ports", hint=f"give --address without a port, or set {SETTING}")
 
     async def restore(self, peers: Sequence[str], *, no_systemd: bool) -> None:
         """Stores the backup's files, and starts the services of a founded cluster.
@@ -150,6 +150,8 @@ class RestoredMachine:
     def _warnings(self) -> Iterator[str]:
         if self._place is None and self._address:
             yield f"without --address, other members look for this machine at {self._address}"
+        if self._saved_settings.get("VEIL_LIBP2P_LISTEN") == DIALS_OUT:
+            yield "the old machine has no address, so Veil cannot see whether it still runs: switch it off for good"
         if ENV_FILE in self._entries:
             yield (
                 f"tokens, roles, consents, approvals and lending terms are those of {rfc3339(self._head.made_s)}: "

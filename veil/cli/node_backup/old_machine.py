@@ -5,24 +5,28 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from veil.base.types import PeerId
-from veil.cluster.mesh.addresses import parse_place, split_peer
+from veil.cluster.dialling.dialler import dial
+from veil.cluster.dialling.tunnel import MemberService
+from veil.cluster.mesh.addresses import places_in, tunnel_in
 from veil.cluster.mesh.own_address import SETTING
-from veil.errors import ConfigInvalid
 from veil.host.services.encryption import client_context, peer_of
+from veil.host.services.sockets import stream
 
 ANSWER_S = 3.0
+TUNNEL_ANSWER_S = 12.0
 
 
 async def still_runs(settings: Mapping[str, str], peer: PeerId) -> bool:
-    """True if the mesh's port is open at the address in ``settings``, and the services' port there proves the node's key."""
-    with suppress(OSError, ValueError, ConfigInvalid):
-        _, host, mesh_port, _ = parse_place(split_peer(settings.get(SETTING, "").split(",")[0].strip())[0])
+    """True if the mesh answers at the address in ``settings``, and the port for workloads there proves the node's key."""
+    announced = settings.get(SETTING, "").split(",")
+    with suppress(OSError, ValueError, IndexError):
+        first = places_in(announced)[0]
+        address = tunnel_in(announced) or first.machine
         port = int(settings.get("VEIL_SERVICES_LISTEN", "").rpartition(":")[2])
-        async with asyncio.timeout(ANSWER_S):
-            _, mesh = await asyncio.open_connection(host, mesh_port)  # noqa: TID251 - the operator's own machine
-            mesh.close()
-            _, services = await asyncio.open_connection(host, port, ssl=client_context())  # noqa: TID251 - the same machine
-            proven_peer = peer_of(services)
-            services.transport.abort()
+        async with asyncio.timeout(TUNNEL_ANSWER_S if address.tunnel_port else ANSWER_S):
+            (await dial(address, MemberService.MESH, first.port)).close()
+            services = await stream(await dial(address, MemberService.WORKLOADS, port), client_context())
+            proven_peer = peer_of(services.writer)
+            services.abort()
             return proven_peer == peer
     return False

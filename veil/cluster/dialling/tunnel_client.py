@@ -4,8 +4,10 @@ import asyncio
 import functools
 import logging
 import re
+import select
 import socket
 import ssl
+import time
 from contextlib import suppress
 from http import HTTPStatus
 
@@ -13,6 +15,7 @@ from veil.base.concurrency.retries import retrying
 from veil.base.concurrency.task_set import TaskSet, cancel_and_wait
 from veil.base.outbound.failures import why_answered, why_failed
 from veil.base.outbound.hosts import Hosts
+from veil.base.outbound.proxies import proxy_for
 from veil.base.outbound.sessions import Requests
 from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.dialling.tunnel import CHUNK_BYTES, NOT_LISTENING, PATH, POLL_S, RETRY_S, TOKEN_BYTES, MemberService
@@ -31,9 +34,12 @@ REQUEST_S = 120.0
 KEPT_S = 50.0
 """How long an idle connection is kept. haproxy ends one after 60 s."""
 
+IDLE_PAUSE_S = 1.0
+"""How long a request that moves no bytes takes at least. A tunnel that answers such requests at once would keep a caller busy."""
+
 _TOKEN = re.compile(rb"[0-9a-f]{%d}" % (2 * TOKEN_BYTES))
 _HEADERS = {"Content-Type": "application/octet-stream"}
-_FAILURES = (RequestFailed, Forbidden, LimitExceeded, TimeoutError)
+_FAILURES = (RequestFailed, Forbidden, LimitExceeded, TimeoutError, ValueError)
 _LOOPBACK = ("127.0.0.0/8", "::1")
 
 _streams = TaskSet()
@@ -45,6 +51,8 @@ class _Ended(Exception):
 
 async def open_stream(address: MachineAddress, service: MemberService) -> socket.socket:
     """Returns a socket that leads to a member's service until either end closes it. Raises ConnectionError with the reason."""
+    if not address.is_valid:
+        raise ConnectionError("that is no address of a tunnel")
     is_name = not re.fullmatch(r"[0-9.]+|.*:.*", address.host)
     hosts = Hosts(() if is_name else _LOOPBACK, private=True)  # a member's name must not lead to this machine itself
     requests = Requests(hosts, connect_s=CONNECT_S, silence_s=SILENCE_S, kept_s=KEPT_S)
@@ -71,7 +79,8 @@ async def _open(requests: Requests, address: MachineAddress, service: MemberServ
         return body.decode()
     if body == NOT_LISTENING:
         raise ConnectionRefusedError(f"the tunnel at {address} answers, but that service does not run behind it")
-    raise ConnectionError(f"no tunnel answers at {address}: {why_answered(url, answer)}")
+    setting = " (VEIL_SITE_CERTIFICATE there)" if answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR and proxy_for(url) else ""
+    raise ConnectionError(f"no tunnel answers at {address}: {why_answered(url, answer)}{setting}")
 
 
 class _TunnelStream:
@@ -85,7 +94,11 @@ class _TunnelStream:
     async def run(self) -> None:
         directions = [asyncio.create_task(self._upload()), asyncio.create_task(self._download())]
         try:
-            ended, _ = await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
+            is_last_wait = False
+            while not (ended := (await asyncio.wait(directions, timeout=RETRY_S, return_when=asyncio.FIRST_COMPLETED))[0]):
+                if is_last_wait:
+                    raise RequestFailed("the tunnel does not accept the last bytes")
+                is_last_wait = self._has_hung_up()
             ended.pop().result()
         except _FAILURES as error:
             log.info("a stream through a tunnel broke: %s", why_failed(self._url, error))
@@ -94,6 +107,12 @@ class _TunnelStream:
             self._local.close()
             await self._requests.close()
 
+    def _has_hung_up(self) -> bool:
+        """True if the local end has closed, even with bytes that are still unread."""
+        poll = select.poll()
+        poll.register(self._local, select.POLLHUP)
+        return bool(poll.poll(0))
+
     async def _upload(self) -> None:
         """Returns when the local end has closed, and all its bytes have arrived."""
         offset = 0
@@ -101,7 +120,10 @@ class _TunnelStream:
             await self._post("up/0")  # opens this direction's connection before a handshake waits for it
             while data := await self._receive():
                 while data:
+                    began_s = time.monotonic()
                     taken = _count_in(await self._post(f"up/{offset}", data), offset, offset + len(data))
+                    if taken == offset:
+                        await _pause_since(began_s)
                     data = data[taken - offset :]
                     offset = taken
         except _Ended:
@@ -120,8 +142,9 @@ class _TunnelStream:
         offset = 0
         with suppress(_Ended):
             while True:
+                began_s = time.monotonic()
                 data = await self._post(f"down/{offset}")
-                await self._deliver(data, offset)
+                await (self._deliver(data, offset) if data else _pause_since(began_s))
                 offset += len(data)
 
     async def _deliver(self, data: bytes, offset: int) -> None:
@@ -152,6 +175,10 @@ class _TunnelStream:
         if answer.status != HTTPStatus.OK:
             raise RequestFailed(why_answered(url, answer))
         return body
+
+
+async def _pause_since(began_s: float) -> None:
+    await asyncio.sleep(began_s + IDLE_PAUSE_S - time.monotonic())
 
 
 def _count_in(body: bytes, least: int, most: int) -> int:

@@ -5,7 +5,7 @@ A machine that only dials out has the empty address.
 
 import re
 
-from veil.cluster.dialling.address import MachineAddress
+from veil.cluster.dialling.address import PORT_MAX, MachineAddress
 
 HOST_AND_PORT = r"(\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z._-]{1,253}):([0-9]{1,5})"
 
@@ -26,14 +26,16 @@ def write_address(machine: MachineAddress, port: int) -> str:
 
 
 def is_address(text: str) -> bool:
-    return _ADDRESS.fullmatch(text) is not None
+    return bool(read_address(text)[0].host)
 
 
 def read_address(text: str) -> tuple[MachineAddress, int]:
     """Returns the machine, and its chain's port. The machine has no host unless ``text`` is an address."""
-    if (match := _ADDRESS.fullmatch(text)) is None:
-        return MachineAddress(""), 0
-    return MachineAddress(match[1].strip("[]"), int(match[3] or 0)), int(match[2])
+    if match := _ADDRESS.fullmatch(text):
+        machine = MachineAddress(match[1].strip("[]"), int(match[3] or 0))
+        if machine.is_valid and int(match[2]) <= PORT_MAX:
+            return machine, int(match[2])
+    return MachineAddress(""), 0
 
 
 def as_claim(address: str) -> str:

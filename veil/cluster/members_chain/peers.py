@@ -45,8 +45,11 @@ from veil.errors import ChainUnavailable, SignatureInvalid
 CONNECTIONS_WANTED = 32
 
 RELAYS_USED = 2
+RELAYS_KEPT_PASSES = 10
+"""How many relays of each kind a machine uses, and for how many passes of :meth:`ChainPeers.connect`."""
+
 RELAYED_AFTER_PASSES = 3
-"""A member has this many passes of :meth:`ChainPeers.connect` to connect by itself, before a relay is asked."""
+"""A member has this many passes to connect by itself, before a relay is asked."""
 
 
 class _Way(NamedTuple):
@@ -172,12 +175,15 @@ class ChainPeers:
         return dials
 
     def _relays_among(self, neighbours: dict[str, str]) -> dict[str, Connect]:
-        """Chooses the neighbours that the missing members are likely to choose too: first those with a tunnel."""
-        tunnels = sorted(machine for machine, address in neighbours.items() if read_address(address)[0].tunnel_port)
-        relays = {}
-        for machine in list(dict.fromkeys((*tunnels, *sorted(neighbours.keys() & self._dialled.keys()))))[:RELAYS_USED]:
-            relays[machine] = (self._dialled.get(machine) or [*_ways_to(neighbours[machine])][-1]).connect
-        return relays
+        """Chooses some of the neighbours that this machine has dialled, with a tunnel and without.
+
+        The choice changes now and then, because a missing member may reach other relays, and a relay may refuse.
+        """
+        turn = max(self._missed.values()) // RELAYS_KEPT_PASSES
+        dialled = sorted(neighbours.keys() & self._dialled.keys(), key=lambda machine: hash((turn, machine)))
+        with_tunnel = [machine for machine in dialled if read_address(neighbours[machine])[0].tunnel_port]
+        others = [machine for machine in dialled if machine not in with_tunnel]
+        return {machine: self._dialled[machine].connect for machine in with_tunnel[:RELAYS_USED] + others[:RELAYS_USED]}
 
     async def _dial(self, machine: str, address: str) -> None:
         meeting = await self._meet(machine, address)
@@ -206,7 +212,9 @@ class ChainPeers:
             meeting = await self._meet_on(machine, way)
             if meeting.way is not None:
                 self._dialled[machine] = way
-                break
+                return meeting
+        if address == self._files.read_peers().get(machine):  # a neighbour's false report says nothing of the machine
+            self._dialled.pop(machine, None)
         return meeting
 
     async def _meet_on(self, machine: str, way: _Way) -> _Meeting:

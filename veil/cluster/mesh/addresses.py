@@ -5,7 +5,6 @@ address everybody reaches: a wildcard stands for the addresses of all interfaces
 machine by an address that it does not have.
 """
 
-import re
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv6Address, ip_address
@@ -27,8 +26,6 @@ HOW_TO_BE_DIALLED = (
 _IP_KINDS = {"ip4": IPv4Address, "ip6": IPv6Address}
 _NAME_KINDS = ("dns4", "dns6", "dns")
 _TUNNEL = "/https"
-_TUNNEL_NAME = re.compile(r"[A-Za-z0-9._-]{1,253}")
-"""A tunnel's name becomes a part of a URL."""
 
 
 class TcpAddress(NamedTuple):
@@ -77,7 +74,7 @@ def parse_place(text: str) -> TcpAddress:
             raise ValueError
         if not port.isdecimal() or int(port) > 65535:
             raise ValueError
-        if text.endswith(_TUNNEL) and (not int(port) or (kind in _NAME_KINDS and not _TUNNEL_NAME.fullmatch(host))):
+        if text.endswith(_TUNNEL) and not (int(port) and MachineAddress(host).is_valid):
             raise ValueError
     except ValueError as error:
         hint = f"write it as {_as_multiaddr(text) or FORM}"

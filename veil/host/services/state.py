@@ -225,6 +225,8 @@ class Tunnel(msgspec.Struct, frozen=True, kw_only=True):
     """A certificate, with its chain and its key."""
     targets: dict[str, tuple[str, int]]
     """Where each service listens on this machine."""
+    name: str = ""
+    """No site's certificate replaces the operator's for this name. Empty if the operator gave none."""
 
 
 class CarrierState(msgspec.Struct, frozen=True, kw_only=True):

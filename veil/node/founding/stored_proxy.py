@@ -37,8 +37,11 @@ def store_proxy() -> bool:
         return False
     values = {"HTTPS_PROXY": proxy_url(_own_value("HTTPS_PROXY")), "NO_PROXY": "".join(_own_value("NO_PROXY").split())}
     stored = stored_proxy()
-    wanted = {name: values[name.upper()] for name in PROXY if name in stored or values.get(name)}
+    wanted = stored | {
+        name: values[name.upper()] for name in PROXY if values[name.upper()] and (name in stored or name in values)
+    }
     if wanted == stored:
+        FILE.chmod(0o600)
         return False
     text = env_file.decoded(FILE.read_bytes()) if FILE.exists() else ""
     replace_file(FILE, env_file.with_values(text, wanted).encode())

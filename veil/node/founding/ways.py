@@ -36,6 +36,8 @@ async def try_ways(address: MachineAddress, ports: Mapping[MemberService, int]) 
 
 
 async def _try(address: MachineAddress, service: MemberService, port: int) -> WayTrial:
+    if not address.is_valid:
+        return WayTrial(service, False, "its address is not valid")
     has_proxy = proxy_for(f"https://{address._replace(tunnel_port=address.tunnel_port or 443)}/") is not None
     try:
         connection = await dial(address, service, port)

@@ -48,7 +48,8 @@ class TunnelCapability(Capability):
     async def _sync(self) -> None:
         if self._address is not None and self._carrier is not None:
             pem = await asyncio.to_thread(self._certificate)
-            tunnel = Tunnel(port=self._address.tunnel_port, pem=pem, targets=self._targets(self._carrier.port))
+            name = self._address.host.lower() if self._pem else ""
+            tunnel = Tunnel(port=self._address.tunnel_port, pem=pem, targets=self._targets(self._carrier.port), name=name)
             await asyncio.to_thread(self._carrier.open_tunnel, tunnel)
         elif self._carrier is not None and self._carrier.tunnel is not None:
             await asyncio.to_thread(self._carrier.open_tunnel, None)

@@ -4,6 +4,8 @@ import asyncio
 import os
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, closing, suppress
+from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -12,10 +14,12 @@ from tests.unit.cluster.members_chain.machines import CHAIN, MEMBER, OWN, STRANG
 from tests.waiting import until
 from veil.base.identity import Identity
 from veil.cluster.members_chain import port, relay
-from veil.cluster.members_chain.files import ChainAddress
+from veil.cluster.members_chain.files import ChainAddress, ChainFiles
 from veil.cluster.members_chain.peer_addresses import as_claim, in_claim, is_address, read_address
+from veil.cluster.members_chain.peers import ChainPeers
 from veil.cluster.members_chain.programs.comet_setup import comet_id
 from veil.cluster.members_chain.relay import ChainRelay, RelayUser
+from veil.cluster.members_chain.rules.introductions import write_introduction
 from veil.cluster.members_chain.rules.relay_requests import read_request, write_request
 from veil.cluster.members_chain.streams import GREETING_BYTES, ChainStream
 from veil.errors import SignatureInvalid
@@ -111,6 +115,22 @@ def test_a_request_holds_for_one_chain_one_relay_and_one_connection() -> None:
     for case in cases:
         with pytest.raises(SignatureInvalid):
             read_request(*case)
+
+
+@pytest.mark.parametrize("text", ["[:::]:1/443", "[1]:1/443x", "a:65536", "a:1/65536", "a:1/0", "a", "a@b:1/443"])
+def test_a_members_malformed_address_is_none(text: str) -> None:
+    assert not is_address(text)
+
+
+async def test_only_a_machine_that_has_answered_becomes_a_relay(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    honest = comet_id(MEMBER.peer_id)
+    addresses = {machine: f"{machine}.example:4003/443" for machine in ("00" * 20, "01" * 20, honest)}
+    ChainFiles(tmp_path).write_peers(addresses)
+    peers = ChainPeers(ChainFiles(tmp_path), AsyncMock(), OWN, CHAIN)
+    monkeypatch.setattr(port, "ask", AsyncMock(return_value=write_introduction(MEMBER, MEMBER, CHAIN, "") + b"{}"))
+    await peers.others_choices()
+    peers._missed["missing"] = 1
+    assert list(peers._relays_among(addresses)) == [honest]
 
 
 @pytest.mark.parametrize(

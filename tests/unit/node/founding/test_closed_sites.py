@@ -44,10 +44,10 @@ def test_a_machine_without_an_address_publishes_none() -> None:
     assert published(parse_listen(listen), (), list, local=False) == ()
 
 
-@pytest.mark.parametrize("host", ["a@b", "a?b", "a#b", "a\\b", "a:1", "a%2f"])
+@pytest.mark.parametrize("host", ["dns/a@b", "dns/a?b", "dns/a#b", "dns/a\\b", "dns/a:1", "dns/a%2f", "ip6/2001:db8::1%a]b"])
 def test_a_tunnels_name_cannot_change_its_url(host: str) -> None:
     with pytest.raises(ConfigInvalid):
-        parse_place(f"/dns/{host}/tcp/443/https")
+        parse_place(f"/{host}/tcp/443/https")
 
 
 def report_of(*nodes: Obj) -> Obj:
@@ -111,3 +111,7 @@ def test_the_shells_proxy_is_stored_for_root_and_other_lines_stay(tmp_path: Path
     url = "http://lab:p%40ss%20%22%24x%27%23@proxy.example:3128"
     assert file.read_text() == f"# ours\nhttps_proxy={url}\nLANG=C\nHTTPS_PROXY={url}\nNO_PROXY=.lab.example,10.0.0.0/8\n"
     assert file.stat().st_mode & 0o077 == 0
+
+    file.chmod(0o644)
+    del os.environ["no_proxy"]
+    assert (stored_proxy.store_proxy(), file.stat().st_mode & 0o077) == (False, 0)

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping
 from http import HTTPStatus
 from pathlib import Path
 from typing import IO, Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import urlsplit
 
 import urllib3
 from dulwich.client import GitClient, HttpGitClient, SSHGitClient, SSHVendor, SubprocessWrapper
@@ -26,7 +26,7 @@ from dulwich.objects import ObjectID
 from dulwich.repo import Repo
 
 from veil.base.outbound.hosts import Hosts
-from veil.base.outbound.proxies import proxy_for
+from veil.base.outbound.proxies import proxy_for, split_login
 from veil.base.outbound.servers import Server
 from veil.base.processes import subprocesses
 from veil.errors import CommitGone, GitUnavailable, LimitExceeded, VeilError
@@ -223,8 +223,8 @@ def _pool(remote: Remote) -> urllib3.PoolManager:  # noqa: TID251 - veil.base.ou
     }
     if proxy := proxy_for(https.address(remote)):
         remote.hosts.check_address(Server(remote.host))
-        login = unquote(urlsplit(proxy).netloc.rpartition("@")[0])
-        return urllib3.ProxyManager(proxy, proxy_headers=urllib3.make_headers(proxy_basic_auth=login or None), **options)
+        url, login = split_login(proxy)
+        return urllib3.ProxyManager(url, proxy_headers=login, **options)
     pool = urllib3.PoolManager(**options)  # noqa: TID251 - veil.base.outbound judges its addresses
     pool.pool_classes_by_scheme = {"https": _connecting_to(remote.hosts)}
     return pool

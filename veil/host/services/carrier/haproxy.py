@@ -104,13 +104,14 @@ def files(
     contents[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
     contents[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
     certificates = {f"{_digest(certificate.pem)}.pem": certificate for certificate in state.certificates}
-    contents[CERTIFICATES] = _table(
-        (str(directory / name), " ".join(certificate.hosts)) for name, certificate in certificates.items()
-    )
+    shares_port = state.tunnel is not None and ports.tunnel == ports.https
+    reserved = state.tunnel.name if state.tunnel and shares_port and _HOST.fullmatch(state.tunnel.name) else ""
+    names = {file: [host for host in certificate.hosts if host != reserved] for file, certificate in certificates.items()}
+    contents[CERTIFICATES] = _table((str(directory / file), " ".join(hosts)) for file, hosts in names.items() if hosts)
     if state.tunnel is not None and ports.tunnel:
         contents[_tunnel_certificate(state)] = state.tunnel.pem
-    if ports.tunnel and ports.tunnel == ports.https:  # the first line is for all names that no site has a certificate for
-        contents[CERTIFICATES] = f"{directory / _tunnel_certificate(state)} !*\n{contents[CERTIFICATES]}"
+    if ports.tunnel and shares_port:  # the first line is for all names that no site has a certificate for
+        contents[CERTIFICATES] = f"{directory / _tunnel_certificate(state)} {reserved or '!*'}\n{contents[CERTIFICATES]}"
     return contents | {name: certificate.pem for name, certificate in certificates.items()}
 
 
@@ -208,14 +209,15 @@ def _table(lines: Iterable[tuple[str, str]]) -> str:
 def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool) -> str:
     lines = _for_sites(state, directory, ports, has_ipv6) if ports.http or ports.https else []
     if ports.tunnel not in (0, ports.https):
-        lines += _frontend(TUNNEL, {ports.tunnel: f" ssl crt {directory / _tunnel_certificate(state)}"}, has_ipv6)
+        lines += _frontend(TUNNEL, {ports.tunnel: f" ssl crt {directory / _tunnel_certificate(state)} alpn http/1.1"}, has_ipv6)
         lines += [f"    http-request deny deny_status 404 unless {_IS_FOR_TUNNEL}", f"    default_backend {TUNNEL}-streams"]
     if ports.tunnel:
         lines += [
             f"backend {TUNNEL}-streams",
-            "    stick-table type ipv6 size 20k expire 1m store http_req_rate(1s)",
+            "    stick-table type ipv6 size 20k expire 1m store http_req_rate(1s),conn_cur",
             "    http-request track-sc1 src,ipmask({},{})".format(*CLIENT_BITS),
             f"    http-request deny deny_status 429 if {{ sc1_http_req_rate gt {TUNNEL_REQUESTS_PER_S} }}",
+            f"    http-request deny deny_status 429 if {{ sc1_conn_cur gt {CLIENT_CONNECTIONS_MAX} }}",  # HTTP/2 has many in one
             "    http-request set-header X-Real-IP %[src]",
             f"    server carrier unix@/{TUNNEL}",
         ]

@@ -1,7 +1,8 @@
 """Serves this machine's tunnel (:mod:`veil.cluster.dialling.tunnel`), behind haproxy, which has the port and its TLS.
 
 Any stranger can open a stream, as any can connect to the ports behind it. A caller names only a service, so the tunnel leads
-nowhere else. Each service ends a stranger's connection within seconds, and that ends the stream.
+nowhere else. Each service ends a stranger's connection within seconds,
+and its stream ends ABANDONED_S later at most.
 """
 
 import asyncio
@@ -29,6 +30,9 @@ BODY_S = 120.0
 PROVEN_BYTES = 64 << 10
 """No service sends a stranger this much. Only after that can a caller keep a stream whose bytes it does not confirm."""
 
+UNCONFIRMED_S = 5.0
+"""When the tunnel is full, it ends the streams that have left a few bytes unconfirmed for this long."""
+
 _OFFSET = "{offset:[0-9]{1,20}}"
 
 
@@ -45,6 +49,15 @@ class _Stream:
         self._chunk = asyncio.create_task(self._read())
         """Gives the service's bytes that follow the confirmed ones."""
         self._abandonment = asyncio.get_running_loop().call_later(ABANDONED_S, self.end)
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """True if it looks like a stranger's stream that is only being held."""
+        kept_s = asyncio.get_running_loop().time() - (self._abandonment.when() - ABANDONED_S)
+        return not self._may_be_kept() and kept_s >= UNCONFIRMED_S
+
+    def _may_be_kept(self) -> bool:
+        return not self._chunk.done() or self._confirmed + len(self._chunk.result()) >= PROVEN_BYTES
 
     def end(self) -> None:
         """Closes the connection, after the service has read what was taken for it, or has had ABANDONED_S for that."""
@@ -85,7 +98,7 @@ class _Stream:
         if offset != self._confirmed:
             return None
         chunk = self._chunk
-        is_kept = not chunk.done() or offset + len(chunk.result()) >= PROVEN_BYTES
+        is_kept = self._may_be_kept()
         if is_kept:
             self._keep()
         await asyncio.wait([chunk], timeout=POLL_S)
@@ -114,6 +127,7 @@ class TunnelServer:
         self._key = secrets.token_bytes()
         self._streams: dict[str, _Stream] = {}
         self._counts: Counter[str] = Counter()
+        self._swept_s = 0.0
         app = web.Application()
         app.router.add_post(PATH + "{service}", self._open)
         app.router.add_post(PATH + "{token}/up/" + _OFFSET, self._up)
@@ -133,13 +147,16 @@ class TunnelServer:
 
     async def _open(self, request: web.Request) -> web.Response:
         network = network_of(request.headers["X-Real-IP"])
+        self._make_room()
         if self._counts[network] >= ADDRESS_STREAMS_MAX or self._counts.total() >= STREAMS_MAX:
             raise web.HTTPTooManyRequests
         token = secrets.token_hex(TOKEN_BYTES)
 
         def forget() -> None:
             self._streams.pop(token, None)
-            self._counts -= Counter([network])
+            self._counts[network] -= 1
+            if not self._counts[network]:
+                del self._counts[network]
 
         self._counts[network] += 1
         try:
@@ -150,6 +167,13 @@ class TunnelServer:
             if token not in self._streams:
                 forget()
         return _answer(token.encode())
+
+    def _make_room(self) -> None:
+        now_s = asyncio.get_running_loop().time()
+        if len(self._streams) >= STREAMS_MAX and now_s - self._swept_s >= UNCONFIRMED_S / 5:
+            self._swept_s = now_s
+            for stream in [stream for stream in self._streams.values() if stream.is_unconfirmed]:
+                stream.end()
 
     async def _connect(self, service: str, network: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connects from the address that stands for the caller's. The key keeps a stranger from aiming at a member's."""
