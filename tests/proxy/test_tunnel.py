@@ -23,6 +23,7 @@ from veil.base.processes.child import PROXY
 from veil.cluster.dialling.dialler import dial, dial_tunnel, is_tunnelled
 from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.mesh.addresses import parse_place
+from veil.cluster.mesh.meshd import tunnels
 from veil.errors import RequestFailed
 
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)
@@ -121,9 +122,7 @@ async def test_a_faulty_proxy_is_told_without_its_login(
 
 
 @pytest.mark.parametrize("written", ["", "http://lab:s3cret"])
-async def test_no_error_of_a_request_has_the_login(
-    start_proxy: StartProxy, monkeypatch: pytest.MonkeyPatch, written: str
-) -> None:
+async def test_no_error_has_the_login(start_proxy: StartProxy, monkeypatch: pytest.MonkeyPatch, written: str) -> None:
     """The errors of images and of Git reach tenants."""
     start_proxy()
     if written:
@@ -154,3 +153,4 @@ async def test_the_mesh_connects_through_a_proxy_that_opens_tls(
             assert await closed.host.probe_address(other.peer, tunnel) == ""
 
     await asyncio.to_thread(sites.play, scenario)
+    await until(lambda: not asyncio.all_tasks(tunnels._loop()), every_s=0.01)

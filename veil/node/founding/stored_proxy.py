@@ -37,9 +37,8 @@ def store_proxy() -> bool:
         return False
     values = {"HTTPS_PROXY": proxy_url(_own_value("HTTPS_PROXY")), "NO_PROXY": "".join(_own_value("NO_PROXY").split())}
     stored = stored_proxy()
-    wanted = stored | {
-        name: values[name.upper()] for name in PROXY if values[name.upper()] and (name in stored or name in values)
-    }
+    names = [name for name in PROXY if name in stored or name in values]  # a stored name in small letters would win
+    wanted = stored | {name: values[name.upper()] for name in names if values[name.upper()]}
     if wanted == stored:
         FILE.chmod(0o600)
         return False
