@@ -20,11 +20,13 @@ from tests.waiting import until
 from veil.base.outbound.hosts import ANYWHERE
 from veil.base.outbound.sessions import Requests
 from veil.base.processes.child import PROXY
+from veil.cli.founding.machine import ask_chain
 from veil.cluster.dialling.dialler import dial, dial_tunnel, is_tunnelled
 from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.mesh.addresses import parse_place
 from veil.cluster.mesh.meshd import tunnels
-from veil.errors import RequestFailed
+from veil.errors import ChainUnavailable, Refused, RequestFailed
+from veil.features.web_sites.node.issuing import Order, _new_account, issue
 
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)
 
@@ -131,6 +133,12 @@ async def test_no_error_has_the_login(start_proxy: StartProxy, monkeypatch: pyte
         async with Requests(ANYWHERE, connect_s=10, silence_s=10) as requests, requests.request("GET", "https://r.example/"):
             pass
     assert "s3cr" not in "".join(traceback.format_exception(raised.value))
+
+    with pytest.raises(ChainUnavailable) as of_chain:
+        await ask_chain("https://rpc.example/", "eth_chainId")
+    with pytest.raises(Refused) as of_issuer:
+        await issue(Order(directory="https://acme.example/", account=_new_account().account, names=("a.example",)))
+    assert "s3cr" not in of_chain.value.message + of_issuer.value.message
 
 
 async def test_the_mesh_connects_through_a_proxy_that_opens_tls(

@@ -6,19 +6,24 @@ import ssl
 import subprocess
 import time
 from collections.abc import AsyncIterator
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
 
+from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import a_certificate
-from tests.proxy.tunnel_machine import PUBLIC, SERVICE, TunnelMachine, talking, tunnel_machine
+from tests.proxy.tunnel_machine import HOST, PUBLIC, SERVICE, TunnelMachine, shorten, talking, tunnel_machine
 from tests.waiting import until
+from veil.base.identity import Identity
+from veil.cli.node_backup.old_machine import still_runs
 from veil.cluster.dialling import tunnel_client
 from veil.cluster.dialling.dialler import dial_tunnel
 from veil.cluster.dialling.tunnel import PATH, MemberService, is_from_tunnel
 from veil.host.services.carrier import haproxy, tunnel
+from veil.host.services.encryption import server_context
 from veil.host.services.state import Certificate
 
 
@@ -81,7 +86,7 @@ async def test_a_full_tunnel_ends_streams_that_are_only_held(clinic: TunnelMachi
 
 async def test_http2_gives_an_address_no_more_open_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(haproxy, "CLIENT_CONNECTIONS_MAX", 3)
-    monkeypatch.setattr(tunnel, "POLL_S", 2.0)
+    shorten(monkeypatch, poll_s=2.0)
     async with tunnel_machine(tmp_path) as clinic:
         await clinic.machine.serve(clinic.machine.site("shop.example"))
         token = await token_of(clinic)
@@ -92,10 +97,15 @@ async def test_http2_gives_an_address_no_more_open_requests(tmp_path: Path, monk
     assert (curl.stderr.count("2 200\n"), curl.stderr.count("2 429\n")) == (3, 5)
 
 
-async def test_a_lying_tunnel_keeps_no_stream_and_no_caller_busy(clinic: TunnelMachine, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tunnel._Stream, "take", take := AsyncMock(return_value=0))
+@pytest.mark.parametrize("step", [0, 1])
+async def test_a_lying_tunnel_keeps_no_stream_and_no_caller_busy(
+    step: int, clinic: TunnelMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        tunnel._Stream, "take", take := AsyncMock(side_effect=lambda offset, _: offset + step * (take.call_count > 1))
+    )
     monkeypatch.setattr(tunnel._Stream, "give", give := AsyncMock(return_value=b""))
-    monkeypatch.setattr(tunnel_client, "RETRY_S", 0.3)
+    shorten(monkeypatch, linger_s=0.3)
     began_s = time.monotonic()
     with await dial_tunnel(clinic.by_address, SERVICE) as connection:
         connection.send(b"introduction")
@@ -127,7 +137,7 @@ async def test_repeated_polls_do_not_keep_a_strangers_stream(clinic: TunnelMachi
     async def is_gone() -> bool:
         return (await post(clinic, f"{token}/down/0"))[0] == 410
 
-    monkeypatch.setattr(tunnel, "ABANDONED_S", 1.0)
+    shorten(monkeypatch, abandoned_s=1.0)
     token = await token_of(clinic)
     await until(is_gone, every_s=0.05)
 
@@ -142,8 +152,7 @@ async def test_the_last_bytes_arrive_before_the_end(clinic: TunnelMachine) -> No
 async def test_an_end_that_does_not_read_slows_the_other_and_loses_nothing(
     clinic: TunnelMachine, monkeypatch: pytest.MonkeyPatch, slow_end: str
 ) -> None:
-    for module in (tunnel, tunnel_client):
-        monkeypatch.setattr(module, "POLL_S", 0.05)
+    shorten(monkeypatch, poll_s=0.05)
     monkeypatch.setattr(tunnel_client, "IDLE_PAUSE_S", 0.05)
     requests = []
     post_once = tunnel_client._TunnelStream._post_once
@@ -162,6 +171,29 @@ async def test_an_end_that_does_not_read_slows_the_other_and_loses_nothing(
         assert writer.transport.get_write_buffer_size() > 0
         clinic.may_read.set()
         assert await reader.readexactly(len(data)) == data
+
+
+async def test_no_wildcard_replaces_the_tunnels_certificate(clinic: TunnelMachine, tmp_path: Path) -> None:
+    files = ["-keyout", tmp_path / "key", "-out", tmp_path / "crt"]
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={HOST}", *files], check=True)
+    await clinic.lead_to({}, (tmp_path / "crt").read_text() + (tmp_path / "key").read_text())
+    wildcard = Certificate(("*.example",), a_certificate("*.example"))
+    await clinic.machine.serve(clinic.machine.site("*.example"), certificates=(wildcard,))
+    shown = []
+    for name in (HOST, "shop.example"):
+        tls = {"ssl": tunnel_client._unchecked_tls(), "server_hostname": name}
+        _, writer = await asyncio.open_connection("127.0.0.1", clinic.machine.https, **tls)
+        shown.append(ssl.DER_cert_to_PEM_cert(writer.get_extra_info("ssl_object").getpeercert(binary_form=True)))
+        writer.transport.abort()
+    assert (shown[0] == (tmp_path / "crt").read_text(), shown[1] in wildcard.pem) == (True, True)
+
+
+async def test_a_restore_finds_the_old_machine_behind_its_tunnel(clinic: TunnelMachine) -> None:
+    node = Identity.generate()
+    with closing(await asyncio.start_server(clinic.echo, "127.0.0.1", port := free_port(), ssl=server_context(node))):
+        await clinic.lead_to({MemberService.MESH: ("127.0.0.1", clinic.service_port), SERVICE: ("127.0.0.1", port)})
+        settings = {"VEIL_LIBP2P_ANNOUNCE": f"/ip4/127.0.0.1/tcp/1,/ip4/127.0.0.1/tcp/{clinic.machine.https}/https"}
+        assert [await still_runs(settings, peer) for peer in (node.peer_id, Identity.generate().peer_id)] == [True, False]
 
 
 async def test_a_web_site_comes_and_goes_at_the_same_port(clinic: TunnelMachine) -> None:

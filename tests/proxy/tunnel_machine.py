@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 
+import pytest
 from msgspec import structs
 
 from tests.doubles.ports import free_port
@@ -14,12 +15,16 @@ from tests.proxy.authority import Authority
 from tests.waiting import until
 from veil.cluster.dialling import tunnel_client
 from veil.cluster.dialling.address import MachineAddress
-from veil.cluster.dialling.tunnel import MemberService
+from veil.cluster.dialling.tunnel import TIMINGS, MemberService
 from veil.host.services.state import Tunnel
 
 HOST = "clinic.example"
 PUBLIC = Authority("public")
-SERVICE = MemberService.CHAIN
+SERVICE = MemberService.WORKLOADS
+
+
+def shorten(monkeypatch: pytest.MonkeyPatch, **times_s: float) -> None:
+    monkeypatch.setitem(TIMINGS, SERVICE, TIMINGS[SERVICE]._replace(**times_s))
 
 
 class TunnelMachine:

@@ -5,7 +5,7 @@ import trio
 
 from tests.integration.mesh import sites
 from veil.cluster.mesh.addresses import parse_place
-from veil.cluster.mesh.meshd.dialling import resolve
+from veil.cluster.mesh.meshd.dialling import first_to_answer, resolve
 from veil.cluster.mesh.meshd.whereabouts import Whereabouts
 from veil.errors import MeshUnavailable
 
@@ -34,3 +34,9 @@ def test_names_lead_no_other_machine_back_to_itself():
             await resolve(place, away=True)
 
     trio.run(scenario)
+
+
+@pytest.mark.parametrize("host", ["dns/a..b", f"dns/{'a' * 64}", "ip6/::1%é", "ip6/::1%a..b"])
+def test_a_members_malformed_address_only_fails_its_dial(host):
+    with pytest.raises(MeshUnavailable):
+        trio.run(first_to_answer, [parse_place(f"/{host}/tcp/1")])

@@ -2,8 +2,10 @@
 
 import base64
 import os
+from collections.abc import Mapping
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
+from typing import NamedTuple
 from urllib.parse import quote, unquote_to_bytes, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
@@ -11,6 +13,7 @@ from veil.errors import RequestFailed
 
 NOT_A_PROXY = "the proxy is not of the form http://USER:PASSWORD@HOST:PORT"
 
+_CORRECT_IT = "correct HTTPS_PROXY or HTTP_PROXY of the node"
 _USUAL_PORTS = {"http": 80, "https": 443}
 
 
@@ -37,9 +40,34 @@ def split_login(proxy: str) -> tuple[str, dict[str, str]]:
     scheme, _, rest = proxy.partition("://")
     login, _, place = rest.rpartition("@")
     if proxy_place(proxy) is None:  # without its host, the password would stand where the port belongs
-        raise RequestFailed(NOT_A_PROXY, hint="correct that variable of the node")
+        raise RequestFailed(NOT_A_PROXY, hint=_CORRECT_IT)
     pair = unquote_to_bytes(login if ":" in login else f"{login}:")
     return f"{scheme}://{place}", {"Proxy-Authorization": f"Basic {base64.b64encode(pair).decode()}"} if login else {}
+
+
+class ProxyRoute(NamedTuple):
+    """Holds aiohttp's arguments for one request. With TLS the login goes to the proxy alone, and else with the request."""
+
+    proxy: str | None
+    proxy_headers: dict[str, str] | None
+    headers: dict[str, str]
+
+
+def route_to(url: str) -> ProxyRoute:
+    """Raises RequestFailed for a proxy that cannot be used."""
+    if (proxy := proxy_for(url)) is None:
+        return ProxyRoute(None, None, {})
+    proxy, login = split_login(proxy)
+    return ProxyRoute(proxy, login, {}) if urlsplit(url).scheme == "https" else ProxyRoute(proxy, None, login)
+
+
+def for_libraries(variables: Mapping[str, str]) -> dict[str, str]:
+    """Returns a child's variables with well-formed proxies. A library would quote a malformed one. Raises RequestFailed."""
+    names = [name for name in variables if name.lower() in ("http_proxy", "https_proxy")]
+    proxies = {name: proxy_url(variables[name]) for name in names if variables[name]}
+    if not all(map(proxy_place, proxies.values())):
+        raise RequestFailed(NOT_A_PROXY, hint=_CORRECT_IT)
+    return {**variables, **proxies}
 
 
 def proxy_place(proxy: str) -> tuple[str, int] | None:

@@ -10,7 +10,7 @@ from yarl import URL
 
 from veil.base.outbound.answers import ServerAnswer, as_request_failures
 from veil.base.outbound.hosts import ANYWHERE, Hosts
-from veil.base.outbound.proxies import proxy_for, split_login
+from veil.base.outbound.proxies import route_to
 from veil.base.outbound.servers import Server
 from veil.errors import Forbidden
 
@@ -73,24 +73,22 @@ class Requests:
         """Asks ``url`` exactly as it is written. Raises Forbidden for a server that is not admitted, and RequestFailed."""
         try:
             exact_url = URL(url, encoded=True)
-            proxy = proxy_for(url)
+            route = route_to(url)
             server = Server(exact_url.raw_host or "")
         except ValueError as error:
             raise Forbidden("a server's address is not a URL", hint="check its host and its port") from error
         self._hosts.check_address(server)
-        proxy, login = split_login(proxy) if proxy else (None, {})
-        is_tls = exact_url.scheme == "https"
         with as_request_failures():
-            async with self.__session(by_proxy=proxy is not None).request(
+            async with self.__session(by_proxy=route.proxy is not None).request(
                 method,
                 exact_url,
-                headers=headers if is_tls else {**(headers or {}), **login},
+                headers={**(headers or {}), **route.headers},
                 params=params,
                 data=data,
                 ssl=trust or True,
                 allow_redirects=False,
-                proxy=proxy,
-                proxy_headers=login if is_tls else None,
+                proxy=route.proxy,
+                proxy_headers=route.proxy_headers,
             ) as response:
                 yield ServerAnswer(response)
 

@@ -18,7 +18,7 @@ from veil.base.outbound.hosts import Hosts
 from veil.base.outbound.proxies import proxy_for
 from veil.base.outbound.sessions import Requests
 from veil.cluster.dialling.address import MachineAddress
-from veil.cluster.dialling.tunnel import CHUNK_BYTES, NOT_LISTENING, PATH, POLL_S, RETRY_S, TOKEN_BYTES, MemberService
+from veil.cluster.dialling.tunnel import CHUNK_BYTES, NOT_LISTENING, PATH, TIMINGS, TOKEN_BYTES, MemberService, StreamTiming
 from veil.errors import Forbidden, LimitExceeded, RequestFailed
 
 log = logging.getLogger(__name__)
@@ -27,15 +27,14 @@ CONNECT_S = 4.0
 OPEN_S = 8.0
 """How long a connection may take, and how long the whole first request."""
 
-SILENCE_S = POLL_S + 10.0
 REQUEST_S = 120.0
-"""How long a request may stay without a byte of its answer, and how long it may take on a slow line."""
+"""How long a request may take on a slow line."""
 
 KEPT_S = 50.0
 """How long an idle connection is kept. haproxy ends one after 60 s."""
 
 IDLE_PAUSE_S = 1.0
-"""How long a request that moves no bytes takes at least. A tunnel that answers such requests at once would keep a caller busy."""
+"""How long a request takes at least if it leaves bytes behind, or brings none. Else a lying tunnel would keep a caller busy."""
 
 _TOKEN = re.compile(rb"[0-9a-f]{%d}" % (2 * TOKEN_BYTES))
 _HEADERS = {"Content-Type": "application/octet-stream"}
@@ -55,7 +54,7 @@ async def open_stream(address: MachineAddress, service: MemberService) -> socket
         raise ConnectionError("that is no address of a tunnel")
     is_name = not re.fullmatch(r"[0-9.]+|.*:.*", address.host)
     hosts = Hosts(() if is_name else _LOOPBACK, private=True)  # a member's name must not lead to this machine itself
-    requests = Requests(hosts, connect_s=CONNECT_S, silence_s=SILENCE_S, kept_s=KEPT_S)
+    requests = Requests(hosts, connect_s=CONNECT_S, silence_s=TIMINGS[service].silence_s, kept_s=KEPT_S)
     try:
         token = await _open(requests, address, service)
         outer, inner = socket.socketpair()
@@ -64,7 +63,7 @@ async def open_stream(address: MachineAddress, service: MemberService) -> socket
         raise
     outer.setblocking(False)
     inner.setblocking(False)
-    _streams.start(_TunnelStream(requests, f"https://{address}{PATH}{token}/", inner).run())
+    _streams.start(_TunnelStream(requests, f"https://{address}{PATH}{token}/", inner, TIMINGS[service]).run())
     return outer
 
 
@@ -86,7 +85,8 @@ async def _open(requests: Requests, address: MachineAddress, service: MemberServ
 class _TunnelStream:
     """Copies between the socket ``local`` and the stream at ``url``."""
 
-    def __init__(self, requests: Requests, url: str, local: socket.socket) -> None:
+    def __init__(self, requests: Requests, url: str, local: socket.socket, timing: StreamTiming) -> None:
+        self._timing = timing
         self._requests = requests
         self._url = url
         self._local = local
@@ -95,7 +95,8 @@ class _TunnelStream:
         directions = [asyncio.create_task(self._upload()), asyncio.create_task(self._download())]
         try:
             is_last_wait = False
-            while not (ended := (await asyncio.wait(directions, timeout=RETRY_S, return_when=asyncio.FIRST_COMPLETED))[0]):
+            wait = functools.partial(asyncio.wait, directions, timeout=self._timing.linger_s, return_when=asyncio.FIRST_COMPLETED)
+            while not (ended := (await wait())[0]):
                 if is_last_wait:
                     raise RequestFailed("the tunnel does not accept the last bytes")
                 is_last_wait = self._has_hung_up()
@@ -122,7 +123,7 @@ class _TunnelStream:
                 while data:
                     began_s = time.monotonic()
                     taken = _count_in(await self._post(f"up/{offset}", data), offset, offset + len(data))
-                    if taken == offset:
+                    if taken < offset + len(data):
                         await _pause_since(began_s)
                     data = data[taken - offset :]
                     offset = taken
@@ -151,7 +152,7 @@ class _TunnelStream:
         """Gives the local end its bytes. While that does not read, repeated polls keep the stream open."""
         sending = asyncio.create_task(self._send(data))
         try:
-            while not (await asyncio.wait([sending], timeout=POLL_S))[0]:
+            while not (await asyncio.wait([sending], timeout=self._timing.poll_s))[0]:
                 await self._post(f"down/{offset}")
         finally:
             await cancel_and_wait(sending)
@@ -161,7 +162,7 @@ class _TunnelStream:
             await asyncio.get_running_loop().sock_sendall(self._local, data)
 
     async def _post(self, path: str, data: bytes = b"") -> bytes:
-        retry = retrying(RequestFailed, TimeoutError, within_s=RETRY_S, first_s=0.05, most_s=2.0)
+        retry = retrying(RequestFailed, TimeoutError, within_s=self._timing.retry_s, first_s=0.05, most_s=2.0)
         answer: bytes = await retry(self._post_once, path, data)
         return answer
 

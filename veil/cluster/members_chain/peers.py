@@ -177,13 +177,18 @@ class ChainPeers:
     def _relays_among(self, neighbours: dict[str, str]) -> dict[str, Connect]:
         """Chooses some of the neighbours that this machine has dialled, with a tunnel and without.
 
-        The choice changes now and then, because a missing member may reach other relays, and a relay may refuse.
+        One of each kind has the lowest name, as at the missing member. The others change now and then, because that member may
+        reach other relays, and a relay may refuse.
         """
         turn = max(self._missed.values()) // RELAYS_KEPT_PASSES
         dialled = sorted(neighbours.keys() & self._dialled.keys(), key=lambda machine: hash((turn, machine)))
         with_tunnel = [machine for machine in dialled if read_address(neighbours[machine])[0].tunnel_port]
         others = [machine for machine in dialled if machine not in with_tunnel]
-        return {machine: self._dialled[machine].connect for machine in with_tunnel[:RELAYS_USED] + others[:RELAYS_USED]}
+        relays = {}
+        for kind in (with_tunnel, others):
+            for machine in list(dict.fromkeys([*sorted(kind)[:1], *kind]))[:RELAYS_USED]:
+                relays[machine] = self._dialled[machine].connect
+        return relays
 
     async def _dial(self, machine: str, address: str) -> None:
         meeting = await self._meet(machine, address)

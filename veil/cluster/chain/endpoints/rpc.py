@@ -17,10 +17,11 @@ from urllib.parse import urlsplit
 import aiohttp
 import msgspec
 
+from veil.base.outbound.proxies import ProxyRoute, route_to
 from veil.base.types import Clock, SystemClock
 from veil.cluster.chain.endpoints import refusals
 from veil.cluster.chain.endpoints.deadline import call_deadline
-from veil.errors import ChainUnavailable
+from veil.errors import ChainUnavailable, RequestFailed
 
 Call = tuple[str, Sequence[Any]]
 """A call consists of a method and its parameters."""
@@ -237,7 +238,7 @@ class Rpc:
             except (aiohttp.ServerDisconnectedError, ConnectionResetError):
                 # Endpoints close connections that were idle, perhaps in this moment.
                 status, headers, text = await self._exchange(data)
-        except (TimeoutError, OSError, aiohttp.ClientError) as error:
+        except (TimeoutError, OSError, aiohttp.ClientError, RequestFailed) as error:
             cause = str(error) or (f"nothing came in {self._deadline_s:g} s" if isinstance(error, TimeoutError) else repr(error))
             raise ChainUnavailable(f"the chain's endpoint {self.name} does not answer: {cause}", hint=AWAY_HINT) from error
         reply = self._read(status, headers, text)
@@ -297,7 +298,9 @@ class Rpc:
         if self._session is None:
             # Use the environment's proxies, as other programs do, but never for an endpoint on this machine.
             self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)  # noqa: TID251 - VEIL_CHAIN_RPC
-        async with self._session.post(self.url, data=data, headers={"Content-Type": "application/json"}) as response:
+        proxy, proxy_headers, login = ProxyRoute(None, None, {}) if self.is_local else route_to(self.url)
+        headers = {"Content-Type": "application/json", **login}
+        async with self._session.post(self.url, data=data, headers=headers, proxy=proxy, proxy_headers=proxy_headers) as response:
             return response.status, response.headers, await response.read()
 
 

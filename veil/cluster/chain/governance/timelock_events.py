@@ -77,7 +77,7 @@ async def _state_from(url: str, timelock: Address, near_block: int) -> TimelockS
     endpoint = Endpoints([url], registry=timelock)
     try:
         contract = Timelock(endpoint, timelock)
-        events = await _events(endpoint, timelock, near_block)
+        events = await all_events(endpoint, timelock, near_block)
         operations = [
             replace(operation, ready_at_s=await contract.ready_at_s(operation.id)) for operation in waiting(timelock, events)
         ]
@@ -86,7 +86,7 @@ async def _state_from(url: str, timelock: Address, near_block: int) -> TimelockS
         await endpoint.close()
 
 
-async def _events(endpoints: Endpoints, timelock: Address, near_block: int) -> list[RawLog]:
+async def all_events(endpoints: Endpoints, timelock: Address, near_block: int) -> list[RawLog]:
     """Returns all events of the timelock.
 
     A timelock may be much older than the registry, and may hold an operation on the registry from back then.

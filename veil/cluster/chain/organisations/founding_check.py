@@ -23,7 +23,7 @@ from veil.cluster.chain.events.plain_logs import PlainLogs
 from veil.cluster.chain.governance.call_text import described
 from veil.cluster.chain.governance.deploy import ADMIN, DAILY_ROLES
 from veil.cluster.chain.governance.timelock import Operation
-from veil.cluster.chain.governance.timelock_events import answers_of_all, uncancelled
+from veil.cluster.chain.governance.timelock_events import all_events, answers_of_all, uncancelled
 from veil.cluster.chain.organisations.founding import COUNCIL, PROXY, TIMELOCK, created_at
 from veil.cluster.chain.queries import code_at
 from veil.cluster.chain.records import organisation_role, role_id
@@ -181,8 +181,7 @@ async def _timelock_calls(endpoints: Endpoints, timelock: Address, first: int) -
     async def operations_at(url: str) -> list[Operation]:
         endpoint = Endpoints([url], registry=timelock)
         try:
-            reader = PlainLogs(endpoint, timelock)
-            events = await reader.between(first, await reader.newest_block())
+            events = await all_events(endpoint, timelock, first)
         finally:
             await endpoint.close()
         if not events:  # its constructor has some

@@ -49,6 +49,8 @@ async def resolve(place: TcpAddress, *, away: bool = False) -> list[TcpAddress]:
         infos = await trio.socket.getaddrinfo(place.host, place.port, family=family, type=socket.SOCK_STREAM)
     except OSError as error:
         raise MeshUnavailable(f"{place.host}: {error.strerror}", hint="check that this machine can resolve the name") from error
+    except ValueError as error:
+        raise MeshUnavailable(f"{place.host!r} is no host name") from error
     kinds = {socket.AF_INET: "ip4", socket.AF_INET6: "ip6"}
     places = dict.fromkeys(TcpAddress(kinds[info[0]], str(info[4][0]), place.port) for info in infos if info[0] in kinds)
     if away and not (places := {address: None for address in places if leads_away(str(address))}):
@@ -110,6 +112,8 @@ async def _connect(place: TcpAddress, *, away: bool) -> trio.SocketStream:
                 return stream
             except OSError as error:
                 reason = f"{place}: {_kernel_reason(error)}"
+            except ValueError:  # the zone of an IPv6 address can be any text
+                reason = f"{address.host!r} is no address"
     raise MeshUnavailable(reason)
 
 

@@ -11,9 +11,10 @@ import sys
 
 import msgspec
 
+from veil.base.outbound.proxies import for_libraries
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
-from veil.errors import Refused
+from veil.errors import Refused, RequestFailed
 
 DEADLINE_S = 180.0
 AGENT = "veil"
@@ -44,11 +45,15 @@ class Issued(msgspec.Struct, frozen=True, kw_only=True):
 
 async def issue(order: Order) -> Issued:
     """Carries out ``order`` in a process that ends when its caller stops waiting. Raises Refused with what the server says."""
+    try:
+        variables = for_libraries(environment(*OUTSIDE))
+    except RequestFailed as error:
+        raise Refused(error.message, hint=error.hint) from error
     process = await subprocesses.start(
         *(sys.executable, "-m", "veil.features.web_sites.node.issuing"),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
-        env=environment(*OUTSIDE) | ({"REQUESTS_CA_BUNDLE": order.authorities} if order.authorities else {}),
+        env=variables | ({"REQUESTS_CA_BUNDLE": order.authorities} if order.authorities else {}),
     )
     try:
         output, _ = await subprocesses.finish(process, msgspec.json.encode(order), deadline_s=DEADLINE_S)

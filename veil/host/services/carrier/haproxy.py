@@ -106,13 +106,21 @@ def files(
     certificates = {f"{_digest(certificate.pem)}.pem": certificate for certificate in state.certificates}
     shares_port = state.tunnel is not None and ports.tunnel == ports.https
     reserved = state.tunnel.name if state.tunnel and shares_port and _HOST.fullmatch(state.tunnel.name) else ""
-    names = {file: [host for host in certificate.hosts if host != reserved] for file, certificate in certificates.items()}
+    names = {file: _name_filters(certificate.hosts, reserved) for file, certificate in certificates.items()}
     contents[CERTIFICATES] = _table((str(directory / file), " ".join(hosts)) for file, hosts in names.items() if hosts)
     if state.tunnel is not None and ports.tunnel:
         contents[_tunnel_certificate(state)] = state.tunnel.pem
     if ports.tunnel and shares_port:  # the first line is for all names that no site has a certificate for
         contents[CERTIFICATES] = f"{directory / _tunnel_certificate(state)} {reserved or '!*'}\n{contents[CERTIFICATES]}"
     return contents | {name: certificate.pem for name, certificate in certificates.items()}
+
+
+def _name_filters(hosts: Sequence[str], reserved: str) -> list[str]:
+    """Returns the names for which haproxy may show a site's certificate. It prefers a wildcard's ECDSA key to a name's RSA."""
+    if not reserved:
+        return list(hosts)
+    others = [host for host in hosts if host not in ("", reserved)]
+    return [*others, f"!{reserved}"] if any(host.startswith("*") for host in others) else others
 
 
 def _tunnel_certificate(state: CarrierState) -> str:

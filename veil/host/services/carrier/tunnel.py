@@ -2,7 +2,7 @@
 
 Any stranger can open a stream, as any can connect to the ports behind it. A caller names only a service, so the tunnel leads
 nowhere else. Each service ends a stranger's connection within seconds,
-and its stream ends ABANDONED_S later at most.
+and its stream ends soon after.
 """
 
 import asyncio
@@ -16,7 +16,16 @@ from http import HTTPStatus
 
 from aiohttp import web
 
-from veil.cluster.dialling.tunnel import ABANDONED_S, CALLERS, CHUNK_BYTES, NOT_LISTENING, PATH, POLL_S, TOKEN_BYTES
+from veil.cluster.dialling.tunnel import (
+    CALLERS,
+    CHUNK_BYTES,
+    NOT_LISTENING,
+    PATH,
+    TIMINGS,
+    TOKEN_BYTES,
+    MemberService,
+    StreamTiming,
+)
 from veil.cluster.mesh.admission import network_of
 
 STREAMS_MAX = 8192
@@ -39,7 +48,10 @@ _OFFSET = "{offset:[0-9]{1,20}}"
 class _Stream:
     """Holds one connection to a service. It calls ``on_end`` once."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, on_end: Callable[[], None]) -> None:
+    def __init__(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timing: StreamTiming, on_end: Callable[[], None]
+    ) -> None:
+        self._timing = timing
         self._reader = reader
         self._writer = writer
         self._on_end = on_end
@@ -48,30 +60,30 @@ class _Stream:
         self._confirmed = 0
         self._chunk = asyncio.create_task(self._read())
         """Gives the service's bytes that follow the confirmed ones."""
-        self._abandonment = asyncio.get_running_loop().call_later(ABANDONED_S, self.end)
+        self._abandonment = asyncio.get_running_loop().call_later(self._timing.abandoned_s, self.end)
 
     @property
     def is_unconfirmed(self) -> bool:
         """True if it looks like a stranger's stream that is only being held."""
-        kept_s = asyncio.get_running_loop().time() - (self._abandonment.when() - ABANDONED_S)
+        kept_s = asyncio.get_running_loop().time() - (self._abandonment.when() - self._timing.abandoned_s)
         return not self._may_be_kept() and kept_s >= UNCONFIRMED_S
 
     def _may_be_kept(self) -> bool:
         return not self._chunk.done() or self._confirmed + len(self._chunk.result()) >= PROVEN_BYTES
 
     def end(self) -> None:
-        """Closes the connection, after the service has read what was taken for it, or has had ABANDONED_S for that."""
+        """Closes the connection, after the service has read what was taken for it, or has had its time for that."""
         if not self._has_ended:
             self._has_ended = True
             self._abandonment.cancel()
             self._writer.close()
             if self._writer.transport.get_write_buffer_size():
-                asyncio.get_running_loop().call_later(ABANDONED_S, self._writer.transport.abort)
+                asyncio.get_running_loop().call_later(self._timing.linger_s, self._writer.transport.abort)
             self._on_end()
 
     async def take(self, offset: int, request: web.Request) -> int:
         """Passes on those of the request's bytes that are new, while the service reads. Returns how many it has taken in all."""
-        until_s = asyncio.get_running_loop().time() + POLL_S
+        until_s = asyncio.get_running_loop().time() + self._timing.poll_s
         async for piece in request.content.iter_any():
             with suppress(OSError):  # the service is slow, and the caller sends the rest again
                 if offset <= self._taken < offset + len(piece):
@@ -91,7 +103,7 @@ class _Stream:
             self._writer.write(data)
 
     async def give(self, offset: int) -> bytes | None:
-        """Returns the service's bytes from ``offset`` on: empty if none came within POLL_S, None for a wrong offset."""
+        """Returns the service's bytes from ``offset`` on: empty if none came in time, None for a wrong offset."""
         if self._chunk.done() and offset == self._confirmed + len(self._chunk.result()):
             self._confirmed = offset
             self._chunk = asyncio.create_task(self._read())
@@ -101,7 +113,7 @@ class _Stream:
         is_kept = self._may_be_kept()
         if is_kept:
             self._keep()
-        await asyncio.wait([chunk], timeout=POLL_S)
+        await asyncio.wait([chunk], timeout=self._timing.poll_s)
         if is_kept:
             self._keep()
         return (chunk.result() or None) if chunk.done() else b""
@@ -109,7 +121,7 @@ class _Stream:
     def _keep(self) -> None:
         if not self._has_ended:
             self._abandonment.cancel()
-            self._abandonment = asyncio.get_running_loop().call_later(ABANDONED_S, self.end)
+            self._abandonment = asyncio.get_running_loop().call_later(self._timing.abandoned_s, self.end)
 
     async def _read(self) -> bytes:
         with suppress(OSError):
@@ -160,8 +172,9 @@ class TunnelServer:
 
         self._counts[network] += 1
         try:
-            self._streams[token] = _Stream(*await self._connect(request.match_info["service"], network), forget)
-        except (OSError, KeyError):
+            service = MemberService(request.match_info["service"])
+            self._streams[token] = _Stream(*await self._connect(service, network), TIMINGS[service], forget)
+        except (OSError, KeyError, ValueError):
             return _answer(NOT_LISTENING, HTTPStatus.SERVICE_UNAVAILABLE)
         finally:
             if token not in self._streams:
