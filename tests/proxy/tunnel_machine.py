@@ -66,6 +66,7 @@ async def tunnel_machine(directory: Path) -> AsyncIterator[TunnelMachine]:
                 yield made
             finally:
                 made.may_read.set()
+                await asyncio.sleep(0)  # a stream that has not begun could not clean up
                 await tunnel_client._streams.close()
                 await machine.sites.close_tunnel()
                 machine.sites.stop()
