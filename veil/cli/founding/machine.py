@@ -61,7 +61,7 @@ from veil.node.epochs.consent_files import ConsentFiles
 from veil.node.founding import reception, stored_proxy
 from veil.node.founding.answers import FILE, OperatorAnswers, key_file, write_answers
 from veil.node.founding.invitation import CheckpointLine, InvitationLine
-from veil.node.founding.services import DetachedServices, SystemdServices
+from veil.node.founding.services import DetachedServices, Services, SystemdServices
 from veil.node.founding.units import has_systemd
 from veil.node.founding.ways import WayTrial, describe, try_ways, usual_ports
 from veil.secrecy.fhe.evaluation import installed
@@ -102,7 +102,7 @@ class NewMachine:
         self.asks = True
         """False if the operator wants no question."""
         self.kind = answers.line.kind if answers.line else JoinKind.ORGANISATION
-        self._services = SystemdServices(directory) if has_systemd() and not no_systemd else DetachedServices(directory)
+        self._services: Services = SystemdServices(directory) if has_systemd() and not no_systemd else DetachedServices(directory)
 
     @property
     def identity(self) -> Identity:

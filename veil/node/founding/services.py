@@ -6,7 +6,7 @@ import sys
 import sysconfig
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Literal, Protocol
 
 from veil.base.durable import replace_file
 from veil.base.processes.child import OUTSIDE, environment
@@ -20,6 +20,16 @@ Service = Literal["chain", "node"]
 
 _PRIVATE = (Path("/tmp"), Path("/var/tmp"))  # noqa: S108 - nothing is written there
 _UNITS_OF = {"chain": (units.CHAIN_UNIT,), "node": (units.NODE_UNIT, units.CONTAINERS_UNIT)}
+
+
+class Services(Protocol):
+    """Starts a member's processes, and says where their logs are."""
+
+    def check(self, *, with_chain: bool) -> None: ...
+
+    async def start(self, service: Service) -> None: ...
+
+    def log_hint(self, service: Service) -> str: ...
 
 
 @dataclass(frozen=True, slots=True)
