@@ -15,6 +15,7 @@ import psutil
 from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.organisations.pages import blocks
+from tests.organisations.reader import Reader
 from tests.waiting import until
 from veil.base.types import Obj
 from veil.host.runtime.machine.detached import ProcessId, identify, read_record
@@ -23,6 +24,8 @@ from veil.host.runtime.machine.leftovers import kill_all
 PAGE = "how-to/found-a-cluster.md"
 PATIENCE_S = 1200.0
 MACHINE_ANSWERS = "\n\n"
+JOIN_ANSWERS = MACHINE_ANSWERS + "\n"
+"""A joiner is also asked for its address, and gives none."""
 
 
 @dataclass
@@ -71,7 +74,7 @@ class Founders:
             own["VEIL_CAPACITY_DISK_GIB"] = "4"  # or a machine with a containerd of its own sets half of the host's disk aside
             one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
 
-    def types(self, one: Operator, heading: str, answers: str = "", *, page: str = PAGE, **known: str) -> Terminal:
+    def types(self, one: Reader, heading: str, answers: str = "", *, page: str = PAGE, **known: str) -> Terminal:
         (block,) = (block for block in blocks(page) if block.typed and block.heading.startswith(heading))
         (keyboard, line), screen = pty.openpty(), one.home / f"screen-{len(self.terminals)}"
         screen.write_text(f"{one.name}$ {block.text.splitlines()[-1]}\n")
@@ -103,8 +106,8 @@ class Founders:
 
     async def add_two_founders(self) -> None:
         clinic, lab, city, *_ = self.organisations.operators
-        second = self.types(lab, "3. Join", MACHINE_ANSWERS, LINE=await self.invites(clinic, "lab"))
-        third = self.types(city, "3. Join", MACHINE_ANSWERS, LINE=await self.invites(clinic, "city"))
+        second = self.types(lab, "3. Join", JOIN_ANSWERS, LINE=await self.invites(clinic, "lab"))
+        third = self.types(city, "3. Join", JOIN_ANSWERS, LINE=await self.invites(clinic, "city"))
         await self.admit(second, "lab", clinic)
         await second.ends()
         await self.admit(third, "city", clinic, lab)

@@ -35,6 +35,7 @@ class Reader:
 
     def __init__(self, home: Path, programs: Path, *, at: Sequence[str] = ()) -> None:
         self.home = home
+        self.name = home.name
         self.followed: list[Block] = []
         self.environment: Mapping[str, str] = {}
         """Beside what the blocks set."""
