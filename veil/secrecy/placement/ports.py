@@ -280,6 +280,10 @@ class CapacityPort(Protocol):
 
     def free(self) -> Figures: ...
 
+    def free_beside(self, withheld: Figures | None) -> Figures:
+        """Returns what one more replica may have while ``withheld`` stays unused."""
+        ...
+
     def total(self) -> Figures: ...
 
     def promised(self) -> Mapping[ReplicaKey, Figures]:

@@ -68,7 +68,11 @@ class HeldCapacity(PromisedCapacity):
 
     def free(self) -> Figures:
         """Returns what one more Instance may have; nothing while closed."""
-        return NOTHING if self.closed else self.survey.offer(self.use())
+        return self.free_beside(None)
+
+    def free_beside(self, withheld: Figures | None) -> Figures:
+        """Takes ``withheld`` from the quota, and not from one machine's room: it may be on any machines."""
+        return NOTHING if self.closed else self.survey.offer(self.use(), withheld)
 
     def _forget(self, _: object) -> None:
         self._survey = None

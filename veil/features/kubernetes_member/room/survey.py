@@ -100,13 +100,13 @@ class RoomSurvey:
         count = sum(len(pods) or 1 for pods in by_owner.values())
         return RoomUse(landed=together(landed), waiting=together(waiting), nominated=together(nominated), count=count)
 
-    def offer(self, use: RoomUse) -> Figures:
-        """Returns what one more Instance may have.
+    def offer(self, use: RoomUse, withheld: Figures | None = None) -> Figures:
+        """Returns what one more Instance may have, while ``withheld`` of the quota stays unused.
 
         That is what one machine holds, as far as the quota goes, less all that waits: the scheduler may choose this machine for
         each of those. A machine with GPUs comes first, or they would never be offered beside a larger one without.
         """
-        rest = self.quota.rest(use.landed)
+        rest = self.quota.rest(use.landed).without(withheld)
         offers = [less(each(min, held, rest), use.waiting) for held in self.held_by_machine().values()]
 
         def worth(offer: Figures) -> tuple[int, float, int]:

@@ -66,6 +66,10 @@ class PromisedCapacity(ABC):
     def free(self) -> Figures:
         """Returns what one more Instance may have; nothing while closed."""
 
+    def free_beside(self, withheld: Figures | None) -> Figures:
+        """Returns what one more Instance may have while ``withheld`` stays unused."""
+        return self.free().without(withheld)
+
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
         """Promises ``figures`` to ``key`` for ``ttl_s``. False if they are not free beside ``withheld``, or while closed or full.
 
@@ -76,7 +80,7 @@ class PromisedCapacity(ABC):
         self._expire()
         self._expired.pop(key, None)
         before = self._promises.pop(key, None)
-        free = self.free().without(withheld)
+        free = self.free_beside(withheld)
         if self.full or not figures.fits(free):
             if before is not None:
                 self._promises[key] = before

@@ -113,7 +113,7 @@ class Rooms:
 
     def _whatever_is_free(self, withheld: Figures | None) -> Room:
         capacity = self._capacity
-        return Room(total=capacity.total(), free=capacity.free().without(withheld), closed=capacity.closed, full=capacity.full)
+        return Room(total=capacity.total(), free=capacity.free_beside(withheld), closed=capacity.closed, full=capacity.full)
 
     def _free_for_guests(self, withheld: Figures | None) -> Room:
         """Returns the guests' room on a node without a share.

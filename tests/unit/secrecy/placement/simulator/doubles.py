@@ -265,6 +265,9 @@ class SimpleCapacity:
         used = self._live(without)
         return Figures(**{name: getattr(self._total, name) - sum(getattr(f, name) for f in used) for name in Figures.__slots__})
 
+    def free_beside(self, withheld):
+        return self.free().without(withheld)
+
     def promised(self):
         return {key: figures for key, (figures, until) in self.taken.items() if until > self.clock.monotonic_s()}
 
