@@ -19,7 +19,7 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
     if report["share"] is not None:
         yield CheckResult("lending", Level.OK, f"a fixed share: {','.join(map('='.join, report['share'].items()))}")
     elif report["machine"] is None:
-        yield CheckResult("lending", Level.OK, f"{REVEALS}. A Kubernetes cluster cannot have a fixed share")
+        yield CheckResult("lending", Level.OK, f"{REVEALS}. `veil lend 100%` lends its quota as a fixed share")
     else:
         yield CheckResult("lending", Level.WARN, REVEALS, "lend a fixed share: `veil lend 50%` (docs/how-to/lend-a-share.md)")
     for warning in report["warnings"]:

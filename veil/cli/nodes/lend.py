@@ -88,7 +88,7 @@ def _terms(report: Obj) -> Iterator[str]:
         hours += f" ({report['timeZone']}; now {'open' if report['open'] else 'closed'} to new guests)"
     lines = [
         ("node", report["node"]),
-        ("machine", _amounts(report["machine"]) if report["machine"] else "a Kubernetes cluster, which cannot have a share"),
+        ("machine", _amounts(report["machine"]) if report["machine"] else "a Kubernetes cluster, within its quota"),
         ("lends", "whatever is free, which shows your load to guests" if share is None else _amounts(share)),
         ("guests hold", _amounts(report["held"])),
         ("to", _names(report["to"])),

@@ -1,5 +1,7 @@
 """These parts hold room in one namespace of a Kubernetes cluster, and run Instances there as pods."""
 
+from msgspec import structs
+
 from veil.base.concurrency.loops import restart_on_error
 from veil.base.concurrency.task_set import TaskSet
 from veil.base.types import ObjectId, ReplicaKey
@@ -22,12 +24,14 @@ from veil.host.agent.volumes.data_directories import KeptData
 from veil.host.services.gateway_supervisor import GatewaySupervisor
 from veil.model.wire.needs import MachineNeeds
 from veil.model.wire.objects import Resources
+from veil.model.wire.offers import NodeOffers
 from veil.model.wire.site_rules import SiteRefusal, SiteRule
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.ports.hosting import ForeignRuntime, HostingPorts
 from veil.node.runtimes import registries_of
+from veil.secrecy.placement.rules.policies import LentShare
 from veil.secrecy.placement.settings import PRESETS
 
 RECORDS = "pods"
@@ -59,7 +63,7 @@ class PodHosting:
         self._keeper = keeper.PlaceholderKeeper(namespace, self.capacity, clock, cluster)
         self._installation = installation.InstallationCheck(namespace, namespace.name)
         self._trial = PolicyTrial(namespace, node.random, settings=cluster)
-        self.offers = offers_of(settings, Consent(), node.classes)
+        self._offers = offers_of(settings, Consent(), node.classes)
         self.builds = Builds(None, registries_of(settings))
         self.services = GatewaySupervisor(settings.directory, clock, on_served=node.on_served)
         self._networks = PodNetworks(namespace, self.services, clock, settings=cluster, allowed=settings.network_allow)
@@ -77,8 +81,22 @@ class PodHosting:
         self.meter = self.agent.meter
         self._tasks = TaskSet()
 
-    def lent(self) -> None:
-        """Returns no share: the pods that hold a Kubernetes member's room give way to the cluster's own, so it is never fixed."""
+    @property
+    def offers(self) -> NodeOffers:
+        return self._offers if self._node.share() is None else structs.replace(self._offers, share=True, ask_freely=True)
+
+    def lent(self) -> LentShare | None:
+        """Returns the share, as far as the quota goes. Placeholders have no part in it, because they follow the cluster's load.
+
+        So the node also accepts a guest for which the machines have no room. It then gives that Instance up.
+        """
+        if (share := self._node.share()) is None:
+            return None
+        return LentShare(
+            size=share.at_most(self.capacity.total()),
+            closed=self.capacity.off_duty or not self.capacity.is_current,
+            instances_max=self._settings.instances,
+        )
 
     def accepts(self, workload: ObjectId) -> bool:
         return self._trial.is_isolating or self._node.owns(workload)

@@ -18,6 +18,9 @@ PROPOSED = "50%"
 
 NO_QUOTA = Figures(cpu_milli=UNLIMITED, memory_bytes=UNLIMITED, disk_bytes=UNLIMITED, gpu_count=UNLIMITED)
 
+WHOLE_QUOTA = NO_QUOTA
+"""A Kubernetes member with this share lends its whole quota, also after that has changed."""
+
 _FORMS = (
     f"write a percentage such as 50%, or amounts such as cpu=4,memory=8Gi,disk=20Gi,gpus=1; a share may also be nothing or {FREE}"
 )
@@ -58,6 +61,7 @@ class LendableMachine:
     """The most that can be lent: ``size`` without what the system needs."""
     spare_disk_bytes: int
     """How much of the disk can be set aside now."""
+    how_to_grow: str = "raise VEIL_CAPACITY_* if the machine has more"
 
 
 def read_share(text: str, machine: LendableMachine, present: Figures | None = None) -> Figures | None:
@@ -148,7 +152,7 @@ def check_room(share: Figures, machine: LendableMachine, *, owner_holds: Figures
         if system_needs := resource.of(machine.size) - most:
             refusal += f", of which the system needs {resource.show(system_needs)}"
         if wanted > most:
-            raise Conflict(refusal, hint=f"lend at most {name}={limit}, or raise VEIL_CAPACITY_* if the machine has more")
+            raise Conflict(refusal, hint=f"lend at most {name}={limit}, or {machine.how_to_grow}")
         raise Conflict(
             f"{refusal}, and your own workloads hold {resource.show(held)}",
             hint=f"lend at most {name}={limit}, or scale your workloads down first",
@@ -164,6 +168,8 @@ def amounts_of(figures: Figures) -> dict[str, str]:
 
 def share_text(share: Figures | None) -> str:
     """Returns the text that :func:`read_share` reads as this share."""
+    if share == WHOLE_QUOTA:
+        return "100%"
     if share is None or share == NOTHING:
         return FREE if share is None else "nothing"
     return ",".join(f"{name}={amount}" for name, amount in amounts_of(share).items())

@@ -29,7 +29,12 @@ class LendingCapability(Capability):
         )
         self._reclaiming = Reclaiming(parts)
         self._desk = LendingDesk(
-            node.local.settings, state.viewpoint, state.guests, self._reclaiming, lambda: state.follower.caught_up
+            node.local.settings,
+            state.viewpoint,
+            state.guests,
+            self._reclaiming,
+            lambda: state.follower.caught_up,
+            quota=None if isinstance(replicas.hosting, MachineHosting) else replicas.hosting.capacity.total,
         )
 
     def loops(self) -> Sequence[Periodic]:

@@ -4,20 +4,22 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 
+from msgspec import structs
+
 from veil.base.settings.node import NodeSettings
-from veil.base.types import NOTHING, Obj, rfc3339, together
+from veil.base.types import NOTHING, Figures, Obj, rfc3339, together
 from veil.errors import NodeUnavailable
 from veil.host.lending.changes import TermsChange, changed_terms
 from veil.host.lending.hours import hours_text, is_open_longer_than
 from veil.host.lending.notices import WORDS
-from veil.host.lending.shares import LendableMachine, amounts_of, check_room
+from veil.host.lending.shares import FREE, LendableMachine, amounts_of, check_room
 from veil.host.lending.terms import Terms
 from veil.host.runtime.containerd.isolation.views import view_warnings
 from veil.model.rollout.names import instance_name
 from veil.model.store.journal import Binding
 from veil.node.guests import Guests
 from veil.node.lending.exposure import exposures
-from veil.node.lending.machine import check_disk, check_runtime, lendable_machine
+from veil.node.lending.machine import check_disk, lendable_machine, lendable_quota
 from veil.node.lending.reclaiming import Reclaiming
 from veil.node.parts.viewpoint import Viewpoint
 from veil.secrecy.placement.promises import organisation_in
@@ -26,7 +28,7 @@ OWN_MEMORY_BYTES = 1 << 30
 
 
 class LendingDesk:
-    """Implements the API's LendingSource."""
+    """Implements the API's LendingSource. Only a Kubernetes member has ``quota``, which takes the place of its machine."""
 
     def __init__(
         self,
@@ -35,7 +37,10 @@ class LendingDesk:
         guests: Guests,
         reclaiming: Reclaiming,
         has_read_chain: Callable[[], bool],
+        *,
+        quota: Callable[[], Figures] | None = None,
     ) -> None:
+        self._quota = quota
         self._settings = settings
         self._viewpoint = viewpoint
         self._guests = guests
@@ -43,16 +48,17 @@ class LendingDesk:
         self._has_read_chain = has_read_chain
 
     async def show(self) -> Obj:
-        return self._report(await asyncio.to_thread(lendable_machine, self._settings), *await self._view_warnings())
+        return self._report(await self._machine(), *await self._view_warnings())
 
     async def change(self, change: TermsChange) -> Obj:
-        if change.share is not None:
-            check_runtime(self._settings, change.share)
         if not self._has_read_chain():
             raise NodeUnavailable("the node has not read the chain yet", hint="try again; `veil doctor` shows what it waits for")
-        machine = await asyncio.to_thread(lendable_machine, self._settings)
+        machine = await self._machine()
+        if machine.size == NOTHING and (change.share not in (None, FREE) or change.quotas):
+            raise NodeUnavailable("the node has read no quota to lend from", hint="try again; `veil doctor` shows what it lacks")
         # Nothing waits from here until the terms hold, so no round and no other change comes between.
-        before = self._guests.lending.terms
+        stored = self._guests.lending.terms
+        before = self._within_quota(stored, machine)
         terms = changed_terms(before, change, machine, self._organisation_ids())
         if terms.share is not None:
             own = [binding for binding in self._reclaiming.unfinished_bindings() if self._guests.owns(binding.object_id)]
@@ -60,9 +66,20 @@ class LendingDesk:
                 terms.share, machine, owner_holds=together(map(self._reclaiming.figures, own)), present=before.share or NOTHING
             )
         disk_warning = check_disk(self._settings, terms.share) if terms.share != before.share else ""
-        self._guests.lending.change(terms)
+        self._guests.lending.change(structs.replace(terms, share=stored.share) if change.share is None else terms)
         await self._reclaiming.sync()
         return self._report(machine, disk_warning, *await self._view_warnings())
+
+    async def _machine(self) -> LendableMachine:
+        if self._quota is not None:
+            return lendable_quota(self._quota())
+        return await asyncio.to_thread(lendable_machine, self._settings)
+
+    def _within_quota(self, terms: Terms, machine: LendableMachine) -> Terms:
+        """Returns the terms with the share that a Kubernetes member really lends. The stored one may be WHOLE_QUOTA."""
+        if self._quota is None or terms.share is None:
+            return terms
+        return structs.replace(terms, share=terms.share.at_most(machine.size))
 
     async def _view_warnings(self) -> list[str]:
         settings = self._settings
@@ -84,7 +101,7 @@ class LendingDesk:
 
     def _report(self, machine: LendableMachine, *warnings: str) -> Obj:
         guests = self._guests
-        terms = self._guests.lending.terms
+        terms = self._within_quota(self._guests.lending.terms, machine)
         bindings = [binding for binding in self._reclaiming.unfinished_bindings() if not guests.owns(binding.object_id)]
         known = (*self._other_organisations().values(), *terms.quotas, *(terms.borrowers or ()))
         held: dict[str, list[Binding]] = {organisation: [] for organisation in known}
@@ -107,7 +124,7 @@ class LendingDesk:
             "organisations": [self._borrower(name, held[name]) for name in sorted(held, key=guests.name_of)],
             "notices": [self._notice(binding) for binding in bindings if binding.key.text in guests.book.notices],
             "otherRules": list(self._other_rules(terms)),
-            "warnings": [*filter(None, warnings), *_warnings(terms, machine)],
+            "warnings": [*filter(None, warnings), *_warnings(terms, machine, is_quota=self._quota is not None)],
         }
 
     def _borrower(self, organisation: str, bindings: list[Binding]) -> Obj:
@@ -150,16 +167,21 @@ class LendingDesk:
         if percent := settings.secret_reserve_percent:
             effect = f"withholds up to {percent} % from guests" if terms.share is None else "has no effect on a share"
             yield f"VEIL_SECRET_RESERVE_PERCENT {effect}"
+        if self._quota is not None and terms.share is not None:
+            yield "guests notice when the Kubernetes cluster has no room for a pod that fits into the share"
         if terms.quotas:
             yield "a quota counts requests and used memory; beyond their requests, guests can use idle processors and disk"
         if terms.share is None and terms.data_keepers:
             yield "without a share, claims also need the label veil.dev/ask-freely (docs/concepts/privacy.md)"
 
 
-def _warnings(terms: Terms, machine: LendableMachine) -> Iterator[str]:
+def _warnings(terms: Terms, machine: LendableMachine, *, is_quota: bool) -> Iterator[str]:
+    """``is_quota``: ``machine`` is a Kubernetes member's quota, of which the node's own processes need nothing."""
     if terms.share is not None and terms.share.without(machine.size) != NOTHING:
         yield "the share is larger than this node: lend less, or raise VEIL_CAPACITY_*"
-    elif terms.share not in (None, NOTHING) and machine.size.without(terms.share).memory_bytes < OWN_MEMORY_BYTES:
+    elif (
+        not is_quota and terms.share not in (None, NOTHING) and machine.size.without(terms.share).memory_bytes < OWN_MEMORY_BYTES
+    ):
         yield "less than 1Gi of memory is left for the node's own processes: lend less memory"
     if not is_open_longer_than(terms.hours, terms.notice_s):
         yield "the hours are never longer than the notice, so the node accepts no guests: shorten --notice"

@@ -22,12 +22,17 @@ def lendable_machine(settings: NodeSettings) -> LendableMachine:
     return LendableMachine(size=size, most=size.without(SYSTEM_RESERVE), spare_disk_bytes=spare_bytes)
 
 
+def lendable_quota(quota: Figures) -> LendableMachine:
+    """Returns what a Kubernetes member takes its share from. The node's own pods have another quota."""
+    return LendableMachine(size=quota, most=quota, spare_disk_bytes=quota.disk_bytes, how_to_grow="raise the chart's `quota`")
+
+
 def check_runtime(settings: NodeSettings, share_text: str) -> None:
-    """Raises Conflict if the node cannot have a share of that kind."""
+    """Raises Conflict if a node that does not run yet cannot choose a share of that kind."""
     if settings.runtime == "kubernetes" and share_text != FREE:
         raise Conflict(
-            "a member that is a Kubernetes cluster cannot lend a fixed share: its room follows the cluster's load",
-            hint="limit guests with --to, --quota, --hours or --longest-stay of `veil lend`",
+            "a member that is a Kubernetes cluster lends a part of its quota, which only its running node reads",
+            hint="leave out --lend, and run `veil lend` once the node runs",
         )
 
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from veil.base.types import NOTHING, Figures, ReplicaKey
+from veil.errors import RuntimeUnavailable
 from veil.host.agent.ports import UseMeter
 from veil.host.lending.notices import WORDS, GuestPlace, decide_notices
 from veil.host.lending.stays import Stay, follow_stays
@@ -73,7 +74,11 @@ class Reclaiming:
         used_bytes: Counter[ReplicaKey] = Counter()
         terms = self._guests.lending.terms
         if workloads and (terms.share is not None or terms.quotas):
-            for container in await self._node.meter.used(workloads):
+            try:
+                containers = await self._node.meter.used(workloads)
+            except RuntimeUnavailable:  # a Kubernetes cluster need not have a metrics server; the last figures stay
+                return
+            for container in containers:
                 used_bytes[container.key] += container.memory_bytes
         self._used_bytes = used_bytes
 

@@ -12,9 +12,7 @@ from veil.cluster.chain.transactions.keystore import open_signer
 from veil.cluster.chain.transactions.signer import Signer
 from veil.cluster.light_client.sources import read_sources
 from veil.cluster.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
-from veil.errors import ConfigInvalid
 from veil.host.agent.plan.runtime_classes import RuntimeClasses
-from veil.host.lending.stored import FILE as TERMS_FILE
 from veil.host.lending.stored import Lending
 from veil.host.runtime.ports import Runtime
 from veil.model.store.journal import Journal
@@ -59,8 +57,6 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     foreign = open_runtime() if open_runtime is not None else None
     lending = Lending(directory)
-    if foreign is not None and lending.share is not None:
-        raise ConfigInvalid("a Kubernetes cluster cannot lend a fixed share", hint=f"delete {directory / TERMS_FILE}")
     journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
     chain = RegistryChain(

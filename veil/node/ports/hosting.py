@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from veil.base.settings.node import NodeSettings
-from veil.base.types import Clock, ObjectId, Random, ReplicaKey
+from veil.base.types import Clock, Figures, ObjectId, Random, ReplicaKey
 from veil.host.agent.machine.image_pulls import ImagePolicy
 from veil.host.agent.plan.builds import Builds
 from veil.host.agent.plan.runtime_classes import RuntimeClasses
@@ -111,6 +111,8 @@ class HostingPorts:
     images: ImagePolicy
     owns: Callable[[ObjectId], bool]
     """True if the workload's namespace belongs to this node's operator."""
+    share: Callable[[], Figures | None]
+    """Returns the share that the operator has chosen; None if the node lends whatever is free."""
     has_read_chain: Callable[[], bool]
     on_status: Callable[[ReplicaKey, InstanceStatus], None]
     on_gone: Callable[[ReplicaKey], None]

@@ -58,10 +58,10 @@ def test_a_refused_share_leaves_nothing_behind(tmp_path: Path, command: str) -> 
     assert not any(tmp_path.iterdir())
 
 
-def test_a_kubernetes_cluster_has_none(
+def test_a_kubernetes_cluster_chooses_its_share_once_it_runs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("VEIL_RUNTIME", "kubernetes")
     assert run(["node", "init", "--lend", "50%", "--dir", str(tmp_path)]) == 1
-    assert "cannot lend a fixed share" in capsys.readouterr().err
+    assert "run `veil lend` once the node runs" in capsys.readouterr().err
     assert lent_after("node init", tmp_path) == "whatever-is-free"

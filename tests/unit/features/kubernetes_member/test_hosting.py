@@ -55,6 +55,7 @@ def hosting(tmp_path: Path, namespace: AsyncMock, state: Mock) -> PodHosting:
     settings = settings_in(tmp_path)
     runtime = Mock(ForeignRuntime, hosting=lambda ports: PodHosting(ports, namespace))
     local = MagicMock(settings=settings, clock=HandClock(), classes=make_classes(settings), runtime=runtime)
+    local.lending.share = None
     return _hosting(local, state, EveryImage(), Mock())
 
 
