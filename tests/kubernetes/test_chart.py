@@ -8,13 +8,15 @@ import pytest
 import yaml
 
 from tests.kubernetes.rendered import HELM, ROOT
-from veil.base.settings.loading import NO_SETTINGS, load_settings
+from veil.base.settings.loading import ENV_FILE, NO_SETTINGS, load_settings
 from veil.base.settings.node import settings_by_variable
 from veil.base.types import Obj
+from veil.cli.founding.pod import INVITATION
 
 pytestmark = pytest.mark.skipif(HELM is None, reason="there is no helm: `make .setup/clients` fetches it")
 
 REGISTRY = f"# sent\r\nVEIL_CHAIN_RPC=https://a.example/?key=1,https://b.example\r\nVEIL_CONTRACT_ADDRESS=0x{'11' * 20}\r\n"
+INVITED: Obj = {"registry": "", "invitation": {"secret": "mail"}}
 
 
 def helm(folder: Path, **values: object) -> subprocess.CompletedProcess[str]:
@@ -62,6 +64,38 @@ def test_a_new_setting_restarts_the_node_and_a_new_quota_does_not(tmp_path: Path
     before = objects(tmp_path)["Deployment/veil"]
     assert objects(tmp_path, settings={"VEIL_NODE_COST": 3})["Deployment/veil"] != before
     assert objects(tmp_path, quota={"cpu": 1})["Deployment/veil"] == before
+
+
+def test_an_invited_pod_has_the_secret_where_the_command_looks_and_waits_for_its_file(tmp_path: Path) -> None:
+    pod = objects(tmp_path, **INVITED)["Deployment/veil"]["spec"]["template"]["spec"]
+    node = pod["containers"][0]
+    (secret,) = (volume for volume in pod["volumes"] if "secret" in volume)
+    assert (secret["secret"]["secretName"], secret["secret"]["optional"]) == ("mail", True)
+    assert {"name": secret["name"], "mountPath": str(INVITATION.parent), "readOnly": True} in node["volumeMounts"]
+    script = node["args"][-1]
+    assert "node init" not in script
+    assert script.index(f'until [ -e "$VEIL_DIR/{ENV_FILE}" ]') < script.index("veil node run")
+
+
+def test_a_pod_without_an_invitation_does_not_count_as_invited(tmp_path: Path) -> None:
+    assert str(INVITATION.parent) not in helm(tmp_path).stdout
+    assert objects(tmp_path, invitation=None) == objects(tmp_path)
+
+
+@pytest.mark.parametrize("values", [{"registry": REGISTRY}, {"operator": {"secret": "own"}}], ids=["registry", "operator"])
+def test_an_invitation_excludes_the_other_way_of_joining(tmp_path: Path, values: Obj) -> None:
+    made = helm(tmp_path, **INVITED | values)
+    assert made.returncode != 0
+    assert "leave out registry and operator.secret" in made.stderr
+
+
+def test_the_node_and_its_gateway_get_the_proxy(tmp_path: Path) -> None:
+    proxy = {"HTTPS_PROXY": "http://proxy.example:3128", "NO_PROXY": ".example"}
+    made = objects(tmp_path, **INVITED, settings=proxy)
+    assert environment(made).items() >= proxy.items()
+    gateway = made["Deployment/veil"]["spec"]["template"]["spec"]["containers"][1]
+    sources = {variable["name"]: variable["valueFrom"]["secretKeyRef"] for variable in gateway["env"]}
+    assert sources == {name: {"name": "veil-settings", "key": name, "optional": True} for name in proxy}
 
 
 def test_nothing_belongs_to_the_whole_cluster(tmp_path: Path) -> None:

@@ -11,7 +11,12 @@ imagePullSecrets: []
 # hour (GateImageUnusable).
 gateImage: ""
 
-# The file node.env from the registry's administrator: --set-file registry=node.env
+invitation:
+  # To join a founded cluster: a Secret of this namespace whose key `line` has what `veil invite NAME --small` printed.
+  # The node starts once `veil join` has been confirmed in its pod. You may then delete the Secret, but keep this value.
+  secret: ""
+
+# In place of an invitation, the file node.env from the registry's administrator: --set-file registry=node.env
 registry: ""
 
 # More settings of the node (docs/reference/settings.md), such as VEIL_NODE_LABELS. They override `registry`.
@@ -20,10 +25,11 @@ settings: {}
 operator:
   # A Secret of this namespace with an existing account: `key` holds a keystore or a raw key, and `passphrase` the keystore's.
   #   kubectl -n veil-member create secret generic operator --from-file=key=KEYSTORE --from-file=passphrase=FILE
-  # Without it the node makes an account at its first start.
+  # Without it the node makes an account at its first start. An invited node always does.
   secret: ""
 
-# The most that Instances reserve together. The node offers as much of it as its placeholders hold.
+# The most that Instances reserve together. An invited node lends all of it as its share, until `veil lend` chooses another.
+# Beside a share, or without one, the node offers as much as its placeholders hold.
 # A container without figures can use more, unless a LimitRange gives it a default limit (docs/reference/pods.md).
 # A replica's claims count against quota.ephemeralStorage in the offer.
 # Placeholders and Instances each have a ResourceQuota with the whole figure, and the node keeps their sum within it. The node,

@@ -56,6 +56,7 @@ def join(
     """
     from msgspec import structs
 
+    from veil.cli.founding import pod
     from veil.cli.founding.machine import NewMachine
     from veil.cli.founding.report import print_report
     from veil.node.founding.answers import OperatorAnswers, read_answers
@@ -63,7 +64,13 @@ def join(
 
     line = parse_line("".join(invitation)) if invitation else None
     terms = None
+    if pod.is_invited():
+        pod.refuse_options({"--address": address, "--share": share, "--lend": lend})
     if (answers := read_answers(directory)) is None:
+        if pod.is_invited():
+            line = pod.small_line(line)
+            address = ""
+            share = 100
         line = line or _ask_line()
         if line.expiry_s < time.time():
             raise Refused(f"the invitation expired at {rfc3339(line.expiry_s)}", hint="ask the inviter for a new one")
@@ -91,7 +98,8 @@ def join(
         warn_of_kept_terms(lend, directory)
     if not (yes or is_attended() or answers.organisation):
         raise ConfigInvalid("there is no terminal on which to confirm the six words", hint="use a terminal, or give --yes")
-    run_interruptibly(_join(NewMachine(directory, answers, no_systemd=no_systemd, terms=terms), answers.line, is_confirmed=yes))
+    machine = (pod.NewPod if pod.is_invited() else NewMachine)(directory, answers, no_systemd=no_systemd, terms=terms)
+    run_interruptibly(_join(machine, answers.line, is_confirmed=yes))
     print_report(directory, output)
 
 

@@ -1,3 +1,8 @@
+{{- /* `helm upgrade --reuse-values` from an older chart has no `invitation`. */}}
+{{- $invitation := dig "secret" "" (default dict .Values.invitation) }}
+{{- if and $invitation (or .Values.registry .Values.operator.secret) }}
+  {{- fail "an invitation names the cluster, and its node makes its own account: leave out registry and operator.secret" }}
+{{- end -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -33,16 +38,26 @@ spec:
               install --mode=600 /run/operator/given/key "$VEIL_OPERATOR_KEYSTORE"
               (umask 077; cat /run/operator/given/passphrase >"$VEIL_KEYSTORE_PASSPHRASE_FILE" 2>/dev/null || true)
               {{- end }}
+              {{- if $invitation }}
+              mkdir -p "$VEIL_DIR"
+              {{- else }}
               [ -e "$VEIL_DIR/node.env" ] || veil node init --name "$VEIL_NODE_NAME"
+              {{- end }}
               # Some storage drivers open all files to the group at each mount.
               find "$VEIL_DIR" -ignore_readdir_race -maxdepth 2 -not -type l -perm /077 -exec chmod go= {} +
+              {{- if $invitation }}
+              # `veil join` writes the file only after an administrator has confirmed the six words.
+              [ -e "$VEIL_DIR/node.env" ] || echo "waiting for: kubectl -n {{ .Release.Namespace }} exec -it deploy/veil -- veil join"
+              until [ -e "$VEIL_DIR/node.env" ]; do sleep 1; done
+              {{- end }}
               exec veil node run
           envFrom:
             - secretRef: { name: veil-settings }
           env:
             # Below the volume's root, which belongs to root and may hold lost+found.
             - { name: VEIL_DIR, value: /var/lib/veil/node }
-            - { name: VEIL_KUBECONFIG, value: /var/lib/veil/node/api/kubeconfig }
+            # The one that `veil join` writes has the organisation's namespace.
+            - { name: VEIL_KUBECONFIG, value: /var/lib/veil/node/{{ if not $invitation }}api/{{ end }}kubeconfig }
             - { name: VEIL_NODE_NAME, value: {{ .Values.name | quote }} }
             - { name: VEIL_RUNTIME, value: kubernetes }
             # The node dials out only. On the loopback it publishes no address, so the pod's address stays unknown.
@@ -67,6 +82,30 @@ spec:
             - { name: VEIL_NETWORK_ALLOW, value: {{ join "," .Values.network.allow | quote }} }
           ports:
             - { name: api, containerPort: 6443 }
+          {{- if $invitation }}
+          # The node listens once it has joined, which can take days, and a restart would end `veil join`.
+          # So the pod is ready while it waits, and only a node that listens can fail the liveness probe.
+          startupProbe:
+            exec:
+              command: [bash, -c, '[ ! -e "$VEIL_DIR/node.env" ] || : </dev/tcp/127.0.0.1/6443']
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1800
+          livenessProbe:
+            exec:
+              command:
+                - python
+                - -c
+                - |
+                  import contextlib, http.client, ssl
+                  api = http.client.HTTPSConnection("127.0.0.1", 6443, context=ssl._create_unverified_context())
+                  with contextlib.suppress(ConnectionRefusedError):
+                      api.request("GET", "/livez")
+                      assert api.getresponse().status == 200
+            periodSeconds: 20
+            timeoutSeconds: 15
+            failureThreshold: 6
+          {{- else }}
           # The node listens once it has reached the chain, and a restart would not bring the chain back: it gets an hour.
           startupProbe:
             httpGet: { scheme: HTTPS, port: api, path: /livez }
@@ -79,11 +118,15 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
+          {{- end }}
           resources: {{ toJson .Values.node.resources }}
           volumeMounts:
             - { name: directory, mountPath: /var/lib/veil }
             - { name: tmp, mountPath: /tmp }
             - { name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+            {{- if $invitation }}
+            - { name: invitation, mountPath: /run/invitation, readOnly: true }
+            {{- end }}
             {{- if .Values.operator.secret }}
             - { name: operator-given, mountPath: /run/operator/given, readOnly: true }
             - { name: operator-own, mountPath: /run/operator/own }
@@ -91,6 +134,11 @@ spec:
         - name: gateway
           {{- include "veil.container" . | nindent 10 }}
           args: [python, -m, veil.services.carrier.gateway, /var/lib/veil/node]
+          # It dials other members, and gets no other setting.
+          env:
+            {{- range list "HTTPS_PROXY" "NO_PROXY" }}
+            - { name: {{ . }}, valueFrom: { secretKeyRef: { name: veil-settings, key: {{ . }}, optional: true } } }
+            {{- end }}
           resources: {{ toJson .Values.gateway.resources }}
           volumeMounts:
             - { name: directory, mountPath: /var/lib/veil }
@@ -103,6 +151,9 @@ spec:
               - downwardAPI: { items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }] }
         - { name: directory, persistentVolumeClaim: { claimName: veil-node } }
         - { name: tmp, emptyDir: {} }
+        {{- with $invitation }}
+        - { name: invitation, secret: { secretName: {{ . | quote }}, defaultMode: 0440, optional: true } }
+        {{- end }}
         {{- with .Values.operator.secret }}
         - { name: operator-given, secret: { secretName: {{ . | quote }}, defaultMode: 0440 } }
         - { name: operator-own, emptyDir: { medium: Memory, sizeLimit: 1Mi } }
