@@ -61,8 +61,11 @@ test-keycloak: setup .setup/keycloak ## sign-in with Keycloak: browser, device c
 	@$(PYTEST) tests/oidc/test_keycloak.py
 
 test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
-	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
+	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories --ignore tests/kubernetes/founded
 	@$(PYTEST) -s tests/kubernetes/stories
+
+test-closed-sites-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/squid $(GETH) $(COMETBFT) image ## by its guide: a real Kubernetes joins a founded cluster, and runs a partner's replica, also through a proxy (ten minutes; root)
+	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/kubernetes/founded
 
 test-inside: setup .setup/kubernetes ## what a program sees of its Pod, on Veil and on a real Kubernetes; it writes the page of differences (five minutes; SEED= other texts; root)
 	@$(BIN)/python -m bench.inside --seed "$${SEED:-1}"

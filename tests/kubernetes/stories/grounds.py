@@ -66,10 +66,11 @@ def grounds() -> Iterator[Grounds]:
         for machine in plain.machines:
             machine.service = ["env", f"VEIL_NODE_LABELS={ASK_FREELY},site={machine.name == PLAIN[0]}", *machine.service]
         asyncio.run(found(plain, preset="dev", policy=NEW_CLUSTER))
-        yield Grounds(plain, cluster, _operator(cluster), capture, image)
+        yield Grounds(plain, cluster, operator_of(cluster), capture, image)
 
 
-def _operator(cluster: Kubernetes) -> Reader:
+def operator_of(cluster: Kubernetes) -> Reader:
+    """Returns a shell with kubectl and Helm, inside of the cluster's network."""
     home = cluster.directory / "operator"
     programs = home / "bin"
     programs.mkdir(parents=True)

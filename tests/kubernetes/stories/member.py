@@ -20,6 +20,7 @@ from veil.base.types import Obj
 from veil.features.kubernetes_member.marks import PodRole
 
 PAGE = "how-to/join-with-a-kubernetes-cluster.md"
+REGISTERED = "Without an invitation"
 NAME = "campus"
 NAMESPACE = "veil-member"
 PAGE_DEADLINE_S = 660.0
@@ -51,14 +52,14 @@ class ClusterOperator:
         (self._shell.home / "node.env").write_text("".join(f"{name}={value}\n" for name, value in sent.items()))
         chart = str(CHECKOUT / "packaging/helm/veil-member")
         self._shell.knows(NAME=NAME, IMAGE=self.grounds.image, CLASS=STORAGE_CLASS, CHART=chart)
-        return self.follow("2. Install")
+        return self.follow(REGISTERED, only=0)
 
     def join(self) -> None:
         plain = self.grounds.plain
         self.follow("1. Prepare")
         (account,) = re.findall(r"^account: +(0x\w+)", self.install(), re.MULTILINE)
         asyncio.run(plain.chain.fund(account))
-        (peer,) = set(re.findall(r"12D3KooW\w+", self.follow("3. Register")))
+        (peer,) = set(re.findall(r"12D3KooW\w+", self.follow(REGISTERED, only=1)))
         approved = asyncio.run(plain.machines[0].veil("node", "approve", peer, "--keystore", str(plain.administrator)))
         assert approved.code == 0, approved
         self.grounds.peer = peer
@@ -66,7 +67,7 @@ class ClusterOperator:
     def change(self, **values: object) -> None:
         file = self._shell.home / "member.yaml"
         file.write_text(yaml.safe_dump(yaml.safe_load(file.read_text()) | values))
-        self.follow("Change a value")
+        self.follow(REGISTERED, only=2)
         self.until_isolating()
 
     def veil(self, command: str) -> Typed:

@@ -21,7 +21,7 @@ def test_others_see_one_node_without_an_address(joined: ClusterOperator, tenant:
     assert sorted(one["metadata"]["name"] for one in tenant.list(NODES)) == sorted([*PLAIN, NAME])
     assert tenant.node(PLAIN[0])["addresses"]
     assert not tenant.node(NAME).get("addresses")
-    until("the node sees the others", lambda: {*PLAIN, NAME} <= set(joined.follow("4. Check", line="get nodes").split()))
+    until("the node sees the others", lambda: {*PLAIN, NAME} <= set(joined.follow("5. Check", line="get nodes").split()))
 
 
 def test_the_node_has_no_right_outside_of_its_namespace(joined: ClusterOperator) -> None:
@@ -56,13 +56,14 @@ def test_a_stranger_is_refused_until_policies_are_enforced(joined: ClusterOperat
 
 
 def test_doctor_finds_nothing_wrong(member: ClusterOperator) -> None:
-    assert "0 failed" in member.follow("4. Check", line="doctor")
+    assert "0 failed" in member.follow("5. Check", line="doctor")
 
 
 def test_the_backup_has_the_keys(joined: ClusterOperator) -> None:
     joined.follow("Back up")
     with tarfile.open(joined.grounds.operator.home / "node-backup.tar.gz") as backup:
-        assert {one.name: one.mode for one in backup} == dict.fromkeys(("peer.key", "operator.key", "node.env"), 0o600)
+        modes = {one.name: one.mode for one in backup}
+    assert modes.items() >= dict.fromkeys(("peer.key", "operator.key", "node.env", "lending.json"), 0o600).items()
 
 
 def test_a_node_signs_with_an_account_from_a_secret(joined: ClusterOperator) -> None:

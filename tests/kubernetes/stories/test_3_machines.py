@@ -48,6 +48,6 @@ def test_the_node_moves_with_its_keys_when_its_own_machine_is_drained(member: Cl
         member.drain(own)
         member.until_node_runs()
         assert member.machines()[0] is other
-    assert member.grounds.peer in member.follow("2. Install", only=1)
+    assert member.grounds.peer in member.veil("node init").out
     tenant.apply(workload("later", on(NAME)))
     tenant.until_ready("later", NAME)

@@ -9,7 +9,7 @@ from tests.kubernetes.stories.waiting import until
 def test_an_uninstall_leaves_no_pod_and_keeps_the_keys(member: ClusterOperator, tenant: Tenant) -> None:
     tenant.apply(workload("left", CHEAPEST))
     tenant.until_ready("left", NAME)
-    member.follow("Leave", only=1)
+    member.follow("Leave", only=2)
     try:
         until("no pod is left", lambda: not member.kubectl("get", "pods", "--output=name"))
         assert not member.kubectl("get", "deployments,services,networkpolicies,secrets", "--output=name")
@@ -22,7 +22,7 @@ def test_an_uninstall_leaves_no_pod_and_keeps_the_keys(member: ClusterOperator, 
 def test_leaving_moves_the_replicas_first(member: ClusterOperator, tenant: Tenant) -> None:
     tenant.apply(workload("last", CHEAPEST))
     tenant.until_ready("last", NAME)
-    member.follow("Leave", only=0)
+    member.follow("Leave", only=1)
     tenant.until_ready("last", *PLAIN)
     assert NAME not in copies("last")
     assert tenant.node(NAME).get("phase") == "Leaving"

@@ -20,7 +20,7 @@ READ_BY = {
     "hold-a-ceremony": "tests/organisations/test_organisations.py",
     "install": "tests/package/test_lifetime.py",
     "join-from-behind-a-proxy": "tests/proxy/test_tunnel.py",
-    "join-with-a-kubernetes-cluster": "tests/kubernetes/stories/test_1_joining.py",
+    "join-with-a-kubernetes-cluster": "tests/kubernetes/founded/test_invitation.py",
     "keep-a-secret-reserve": "tests/e2e/test_consent.py",
     "look-after-a-node": "tests/integration/cli/test_how_to_first_steps.py",
     "pull-from-a-private-registry": "tests/e2e/manual/test_private_registry.py",

@@ -86,8 +86,9 @@ def test_committed_moved_edited_and_new_files_count_and_later_ones_of_the_base_d
         ".venv/bin/python -m tests.suite slow-gitops",
         ".venv/bin/python -m tests.suite bench",
         "make test-kubernetes",
+        "make test-closed-sites-kubernetes",
     ]
-    assert summary.startswith("# changed files: 5, slow proofs: 4.")
+    assert summary.startswith("# changed files: 5, slow proofs: 5.")
 
 
 @pytest.mark.parametrize("base", ["", "no-such-branch", "bench"])

@@ -1,0 +1,1 @@
+"""A real Kubernetes joins a founded cluster: `make test-closed-sites-kubernetes`."""
