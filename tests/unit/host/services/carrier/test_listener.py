@@ -11,6 +11,7 @@ from veil.base.types import ClusterId
 from veil.cluster.mesh.admission import Rate
 from veil.host.services.carrier.connections import YES, Connections
 from veil.host.services.carrier.listener import PeerListener
+from veil.host.services.carrier.resolver import bound
 from veil.host.services.encryption import server_context
 from veil.host.services.meeting import Meetings
 from veil.host.services.relay import Stream
@@ -52,3 +53,14 @@ async def test_handshakes_that_lead_to_nothing_are_bounded(monkeypatch: pytest.M
         writer.close()
     await asyncio.gather(*ended, return_exceptions=True)
     listener.close()
+
+
+def test_a_port_is_free_as_soon_as_its_process_has_ended() -> None:
+    with bound("127.0.0.1", 0, socket.SOCK_STREAM) as listener:
+        listener.listen()
+        place = listener.getsockname()
+        with socket.create_connection(place) as caller:
+            listener.accept()[0].close()  # the end that closes first keeps the connection's number
+            assert caller.recv(1) == b""
+    with socket.create_server(place) as again:
+        assert again.getsockname() == place
