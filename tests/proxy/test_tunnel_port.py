@@ -104,7 +104,7 @@ async def test_a_lying_tunnel_keeps_no_stream_and_no_caller_busy(
     monkeypatch.setattr(
         tunnel._Stream, "take", take := AsyncMock(side_effect=lambda offset, _: offset + step * (take.call_count > 1))
     )
-    monkeypatch.setattr(tunnel._Stream, "give", give := AsyncMock(return_value=b""))
+    monkeypatch.setattr(tunnel._Stream, "give", give := AsyncMock(return_value=b"x" * step))
     shorten(monkeypatch, linger_s=0.3)
     began_s = time.monotonic()
     with await dial_tunnel(clinic.by_address, SERVICE) as connection:

@@ -170,6 +170,7 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
         "notices to guests",
         "port for joiners",
         "sessions",
+        "tunnel",
     }
     assert waits.keys() >= {"GitSources", "backups of claims", "autoscalers", "statuses of autoscalers", "sites", "certificates"}
     assert {name for extension in sources.extensions for name in extension.subresources} == {"preview"}

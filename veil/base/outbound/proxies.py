@@ -58,7 +58,7 @@ def route_to(url: str) -> ProxyRoute:
     if (proxy := proxy_for(url)) is None:
         return ProxyRoute(None, None, {})
     proxy, login = split_login(proxy)
-    return ProxyRoute(proxy, login, {}) if urlsplit(url).scheme == "https" else ProxyRoute(proxy, None, login)
+    return ProxyRoute(proxy, login, {}) if urlsplit(url).scheme == "https" else ProxyRoute(proxy, login, login)
 
 
 def for_libraries(variables: Mapping[str, str]) -> dict[str, str]:

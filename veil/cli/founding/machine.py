@@ -266,9 +266,9 @@ class NewMachine:
     def become_member(self, organisation: str, rpc: str, registry: Address, block: int) -> None:
         """Writes the node's settings and its consent to keys. The answers come last: they say that the rest is there."""
         if self.kind is not JoinKind.WITNESS:
-            if not (path := self.directory / ENV_FILE).exists():
-                replace_file(path, init.settings_text(self._settings(rpc, registry, block)).encode())
             ConsentFiles(self.directory).follow_members(self.answers.charter.plan, self.answers.charter.founders)
+            if not (path := self.directory / ENV_FILE).exists():  # in a pod, this file starts the node
+                replace_file(path, init.settings_text(self._settings(rpc, registry, block)).encode())
         self.answers = structs.replace(self.answers, organisation=organisation)
         write_answers(self.directory, self.answers)
 

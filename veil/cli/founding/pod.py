@@ -20,8 +20,7 @@ from veil.node.founding.answers import FILE, OperatorAnswers
 from veil.node.founding.invitation import InvitationLine, SmallLine, parse_line
 from veil.node.founding.services import Service
 
-INVITATION = Path("/run/invitation/line")
-"""The chart mounts the Secret of `invitation.secret` as this file's folder, which is empty while that Secret is missing."""
+INVITATION = init.POD_INVITATION
 
 
 def is_invited() -> bool:

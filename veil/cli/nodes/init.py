@@ -28,6 +28,9 @@ SERVICES_PORT = 4002
 DIALS_OUT = f"/ip4/127.0.0.1/tcp/{PORT}"
 """A node that listens only here publishes no address."""
 
+POD_INVITATION = Path("/run/invitation/line")
+"""The chart mounts the Secret of `invitation.secret` as this file's folder, which is empty while that Secret is missing."""
+
 _SETTING_OF_OPTION = {
     "registry": "VEIL_CONTRACT_ADDRESS",
     "name": "VEIL_NODE_NAME",
@@ -70,9 +73,12 @@ def init(
     of VEIL_NETWORK_ALLOW lies within it too.
     """
     from veil.base.settings.loading import ENV_FILE
+    from veil.errors import ConfigInvalid
     from veil.host.lending.stored import FILE as TERMS_FILE
     from veil.host.lending.stored import read_terms
 
+    if POD_INVITATION.parent.is_dir() and not (directory / ENV_FILE).exists():
+        raise ConfigInvalid("this pod waits to join with an invitation", hint="run `veil join` in it, on a terminal")
     values = {
         **first_settings(address),
         **_settings_in(registry),

@@ -52,10 +52,12 @@ class StreamTiming(NamedTuple):
     """How long the tunnel keeps a stream without a poll."""
     linger_s: float
     """How long the last bytes of a caller that has closed may take to be read."""
+    chunk_bytes: int = CHUNK_BYTES
+    """This much has to pass a slow line within ``silence_s``."""
 
 
 TIMINGS = dict.fromkeys(MemberService, StreamTiming(poll_s=15, silence_s=25, retry_s=30, abandoned_s=35, linger_s=300))
-TIMINGS[MemberService.CHAIN] = StreamTiming(poll_s=3, silence_s=9, retry_s=8, abandoned_s=12, linger_s=10)
+TIMINGS[MemberService.CHAIN] = StreamTiming(poll_s=3, silence_s=9, retry_s=8, abandoned_s=12, linger_s=10, chunk_bytes=48 << 10)
 """The chain learns only from a stream's end that a validator is off, and writes wait until then."""
 
 USUAL_PORTS = {MemberService.MESH: 4001, MemberService.WORKLOADS: 4002, MemberService.CHAIN: 4003, MemberService.JOINING: 4004}

@@ -34,7 +34,7 @@ KEPT_S = 50.0
 """How long an idle connection is kept. haproxy ends one after 60 s."""
 
 IDLE_PAUSE_S = 1.0
-"""How long a request takes at least if it leaves bytes behind, or brings none. Else a lying tunnel would keep a caller busy."""
+"""How long a request takes at least if it leaves bytes behind, or delivers none. Else a lying tunnel would keep a caller busy."""
 
 _TOKEN = re.compile(rb"[0-9a-f]{%d}" % (2 * TOKEN_BYTES))
 _HEADERS = {"Content-Type": "application/octet-stream"}
@@ -134,7 +134,7 @@ class _TunnelStream:
 
     async def _receive(self) -> bytes:
         try:
-            return await asyncio.get_running_loop().sock_recv(self._local, CHUNK_BYTES)
+            return await asyncio.get_running_loop().sock_recv(self._local, self._timing.chunk_bytes)
         except ConnectionResetError:
             return b""
 
@@ -145,21 +145,26 @@ class _TunnelStream:
             while True:
                 began_s = time.monotonic()
                 data = await self._post(f"down/{offset}")
-                await (self._deliver(data, offset) if data else _pause_since(began_s))
+                if not data or not await self._deliver(data, offset):
+                    await _pause_since(began_s)
                 offset += len(data)
 
-    async def _deliver(self, data: bytes, offset: int) -> None:
-        """Gives the local end its bytes. While that does not read, repeated polls keep the stream open."""
+    async def _deliver(self, data: bytes, offset: int) -> bool:
+        """Gives the local end its bytes; False if it has closed. While it does not read, repeated polls keep the stream open."""
         sending = asyncio.create_task(self._send(data))
         try:
             while not (await asyncio.wait([sending], timeout=self._timing.poll_s))[0]:
                 await self._post(f"down/{offset}")
+            return sending.result()
         finally:
             await cancel_and_wait(sending)
 
-    async def _send(self, data: bytes) -> None:
-        with suppress(OSError):  # the local end has closed, and the other direction ends the stream
+    async def _send(self, data: bytes) -> bool:
+        try:
             await asyncio.get_running_loop().sock_sendall(self._local, data)
+        except OSError:  # the other direction ends the stream
+            return False
+        return True
 
     async def _post(self, path: str, data: bytes = b"") -> bytes:
         retry = retrying(RequestFailed, TimeoutError, within_s=self._timing.retry_s, first_s=0.05, most_s=2.0)

@@ -26,6 +26,7 @@ class LendingCapability(Capability):
             meter=replicas.hosting.meter,
             used_disk_bytes=replicas.hosting.agent.crowding_bytes if isinstance(replicas.hosting, MachineHosting) else dict,
             busy_slots=lambda: slots.busy if slots is not None else (),
+            quota=None if isinstance(replicas.hosting, MachineHosting) else replicas.hosting.capacity.total,
         )
         self._reclaiming = Reclaiming(parts)
         self._desk = LendingDesk(
@@ -34,7 +35,7 @@ class LendingCapability(Capability):
             state.guests,
             self._reclaiming,
             lambda: state.follower.caught_up,
-            quota=None if isinstance(replicas.hosting, MachineHosting) else replicas.hosting.capacity.total,
+            quota=parts.quota,
         )
 
     def loops(self) -> Sequence[Periodic]:

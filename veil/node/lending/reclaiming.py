@@ -9,6 +9,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
+from msgspec import structs
+
 from veil.base.types import NOTHING, Figures, ReplicaKey
 from veil.errors import RuntimeUnavailable
 from veil.host.agent.ports import UseMeter
@@ -43,6 +45,8 @@ class LendingNode:
     meter: UseMeter
     busy_slots: Callable[[], Collection[ReplicaKey]]
     used_disk_bytes: Callable[[], Mapping[ReplicaKey, int]] = dict
+    quota: Callable[[], Figures] | None = None
+    """Only a Kubernetes member has one. It is nothing until the node has read it."""
 
 
 class Reclaiming:
@@ -106,6 +110,8 @@ class Reclaiming:
         book = self._book
         guests = self._guests
         terms = self._guests.lending.terms
+        if terms.share is not None and self._node.quota is not None and (quota := self._node.quota()) != NOTHING:
+            terms = structs.replace(terms, share=terms.share.at_most(quota))
         if (own := guests.projection.node(self._local.peer)) is not None and own.status == "Active":
             book.is_drained = False
         present = {guests.stay_name(binding.object_id) for binding in bindings if binding.state != "reserved"}

@@ -11,12 +11,13 @@ import pytest
 
 from tests.unit.node.world import FIGURES, HELLO
 from tests.unit.secrecy.access.whole_node import whole_node
+from veil.base.settings.groups import KubernetesSettings
 from veil.base.types import NOTHING, Figures
 from veil.cli.main import run
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import RuntimeUnavailable
 from veil.features.kubernetes_member.room.capacity import HeldCapacity
-from veil.features.kubernetes_member.room.quotas import GivenQuota, QuotaLine
+from veil.features.kubernetes_member.room.quotas import GivenQuota, QuotaLine, given_quota
 from veil.features.kubernetes_member.room.survey import PlaceholderPod, PlaceholderState, RoomSurvey
 from veil.host.lending.shares import WHOLE_QUOTA
 from veil.host.lending.stored import write_terms
@@ -41,7 +42,13 @@ class Member:
     def has(self, *, quota_cores: int, held_cores: tuple[int, ...] = ()) -> None:
         """Sets the quota, and what placeholders hold on each machine. Each core comes with 1 GiB of memory and of disk."""
         lines = tuple(
-            QuotaLine(field=field, room=getattr(cores(quota_cores), field), counts_instances=True, counts_placeholders=False)
+            QuotaLine(
+                field=field,
+                hard=getattr(cores(quota_cores), field),
+                room=getattr(cores(quota_cores), field),
+                counts_instances=True,
+                counts_placeholders=False,
+            )
             for field in ("cpu_milli", "memory_bytes", "disk_bytes")
         )
         placeholders = tuple(
@@ -122,6 +129,22 @@ async def test_a_share_has_to_fit_into_a_known_quota(member: Member, quota_cores
     member.has(quota_cores=quota_cores)
     assert said in await member.lend("cpu=9", code)
     assert member.node.local.lending.share == WHOLE_QUOTA
+
+
+def test_the_share_does_not_follow_other_pods_under_a_further_quota() -> None:
+    quota = {"spec": {"hard": {"requests.cpu": "8", "requests.memory": "8Gi"}}}
+    idle, busy = (given_quota([quota], others, KubernetesSettings()) for others in ([], [("", cores(3))]))
+    assert idle.size == busy.size != busy.rest(NOTHING)
+
+
+async def test_guests_get_notice_when_they_use_more_than_the_whole_quota(member: Member) -> None:
+    (binding,) = member.node.replicas.placement.bindings()
+    (lending,) = (part for part in member.node.capabilities if isinstance(part, LendingCapability))
+    lending._reclaiming._used_bytes[binding.key] = 9 * GIB
+    for quota_cores, has_notice in ((0, False), (16, False), (8, True)):  # a quota of nothing has not been read
+        member.has(quota_cores=quota_cores)
+        lending._reclaiming._decide([binding], 0)
+        assert bool(member.node.state.guests.book.notices) == has_notice
 
 
 async def test_a_share_needs_no_metrics_server(member: Member) -> None:

@@ -77,6 +77,14 @@ def test_a_node_that_joined_without_an_invitation_keeps_its_terms(directory: Pat
     assert read_terms(directory).share is None
 
 
+def test_init_does_not_start_a_node_in_a_pod_that_waits(
+    directory: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("veil.cli.nodes.init.POD_INVITATION", pod.INVITATION)
+    assert (run(["node", "init"]), "veil join" in capsys.readouterr().err) == (1, True)
+    assert not any(directory.iterdir())
+
+
 def test_the_file_that_starts_the_node_comes_with_the_confirmation(
     directory: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,6 +13,7 @@ from ipaddress import ip_address
 from itertools import takewhile
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
+from urllib.request import getproxies
 
 import aiohttp
 import msgspec
@@ -296,8 +297,8 @@ class Rpc:
 
     async def _send(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
         if self._session is None:
-            # Use the environment's proxies, as other programs do, but never for an endpoint on this machine.
-            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)  # noqa: TID251 - VEIL_CHAIN_RPC
+            reads_netrc = not self.is_local and not getproxies()  # else aiohttp would also choose a proxy, by other rules
+            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=reads_netrc)  # noqa: TID251 - VEIL_CHAIN_RPC
         proxy, proxy_headers, login = ProxyRoute(None, None, {}) if self.is_local else route_to(self.url)
         headers = {"Content-Type": "application/json", **login}
         async with self._session.post(self.url, data=data, headers=headers, proxy=proxy, proxy_headers=proxy_headers) as response:

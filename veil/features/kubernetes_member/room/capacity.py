@@ -64,7 +64,7 @@ class HeldCapacity(PromisedCapacity):
 
     def total(self) -> Figures:
         """Returns the quota."""
-        return self.survey.quota.rest(NOTHING)
+        return self.survey.quota.size
 
     def free(self) -> Figures:
         """Returns what one more Instance may have; nothing while closed."""

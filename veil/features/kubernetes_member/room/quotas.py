@@ -5,10 +5,10 @@ placeholders that it replaces. A further quota of the administrators may count b
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 from veil.base.settings.groups import KubernetesSettings
-from veil.base.types import Figures, Obj
+from veil.base.types import NOTHING, Figures, Obj
 from veil.features.kubernetes_member.room.amounts import amount, resource_names
 from veil.model.kube_rules.selectors import satisfies
 
@@ -25,6 +25,7 @@ class QuotaLine:
 
     field: str
     """A field of Figures, or PODS_FIELD."""
+    hard: int
     room: int
     """What the quota allows, minus what the pods use that are neither Instances nor placeholders."""
     counts_instances: bool
@@ -46,6 +47,11 @@ class GivenQuota:
     def is_given(self) -> bool:
         """True if a quota bounds the CPU and the memory of Instances."""
         return {"cpu_milli", "memory_bytes"} <= {line.field for line in self.lines if line.counts_instances}
+
+    @property
+    def size(self) -> Figures:
+        """What Instances may have while no other pod counts. A share is cut from this, so that it does not follow their load."""
+        return GivenQuota(tuple(replace(line, room=line.hard) for line in self.lines)).rest(NOTHING)
 
     def rest(self, used: Figures) -> Figures:
         """Returns what is left while Instances use ``used``. A resource for which they have no quota is not given."""
@@ -93,8 +99,11 @@ def given_quota(
                 pods = limits if name.startswith("limits.") else others
                 counted = [figures for priority, figures in pods if _counts(spec, priority)]
                 taken = len(counted) if field == PODS_FIELD else sum(getattr(figures, field) for figures in counted)
-                room = max(0, amount(field, quantity) - taken)
-                lines.append(QuotaLine(field=field, room=room, counts_instances=instances, counts_placeholders=placeholders))
+                hard = amount(field, quantity)
+                room = max(0, hard - taken)
+                lines.append(
+                    QuotaLine(field=field, hard=hard, room=room, counts_instances=instances, counts_placeholders=placeholders)
+                )
     return GivenQuota(tuple(lines))
 
 

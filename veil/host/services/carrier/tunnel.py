@@ -125,7 +125,7 @@ class _Stream:
 
     async def _read(self) -> bytes:
         with suppress(OSError):
-            if data := await self._reader.read(CHUNK_BYTES):
+            if data := await self._reader.read(self._timing.chunk_bytes):
                 return data
         self.end()
         return b""
