@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.host.agent.hospital import Hospital
 from tests.unit.host.agent.host import Host
 
 
@@ -14,3 +15,11 @@ async def host(tmp_path: Path) -> AsyncIterator[Host]:
     await made.agent.start()
     yield made
     await made.agent.close()
+
+
+@pytest.fixture
+async def hospital(host: Host, tmp_path: Path) -> Hospital:
+    made = Hospital(host, tmp_path)
+    await made.restart()
+    await made.rules()
+    return made
