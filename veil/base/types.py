@@ -198,7 +198,7 @@ class LogOptions:
     previous: bool = False
     """True to read the run before the container's last restart. That log is not followed."""
     for_site: bool = False
-    """True if the reader looks after the datasets of its own organisation, whose rules then do not bind it."""
+    """True if the reader looks after the datasets of its own organisation, whose `allow` then does not bind it."""
 
 
 def rfc3339(at_s: float) -> str:

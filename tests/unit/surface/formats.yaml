@@ -111,6 +111,9 @@ files:
   - { name: access.log, version: audit.k8s.io/v1, since: "0.3.0" }
   # the output as it came; beside it .times, records of 16 bytes
   - { name: logs/, since: "72fd2df" }
+  # by instance: result.json, with the tag veil.result/1, and each frozen file under its SHA-256. The owner gets a line of JSON
+  # with the tag veil.result-notice/1. A file in datasets/runs/ has `held` if the instance's output waits for a review
+  - { name: results/, version: 1, since: "0.10.0" }
   # veil.dev/…, kept by the runtime: whose container it is, and what it was made from
   - { name: labels of containers, since: "7657bc6" }
   # YAML or JSON, by the schemas in schemas/

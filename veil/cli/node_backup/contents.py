@@ -41,6 +41,8 @@ TABLE = (
     (FileFate.REPLACEABLE, "images"),
     # They belong to containers, which end with the machine.
     (FileFate.REPLACEABLE, "containerd docker/* processes pods runtimes volumes networks logs evicted guest-book.json"),
+    # They end with their containers too, and must not leave the machine before a review.
+    (FileFate.REPLACEABLE, "results"),
     # The node and the chain's service make them again.
     (FileFate.REPLACEABLE, "api/server.crt api/server.key endpoint.json mesh-ports verified-images backups previews guests"),
     (FileFate.REPLACEABLE, "git known-chain services.* services-*.pid gateway.json proxy.pid sites tunnel"),

@@ -13,16 +13,18 @@ from pathlib import Path
 from msgspec import structs
 
 from veil.base.types import Clock, ReplicaKey
-from veil.errors import Forbidden, NotFound
+from veil.errors import Forbidden, NotFound, StorageUnavailable
 from veil.host.agent.dataset_runs import DatasetRuns, DatasetUse, OpenRun
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.agent.plan.spec import InstancePlan, Planned
 from veil.host.agent.volumes.dataset_mounts import mount_dataset
+from veil.host.agent.volumes.directories import VolumeKind
 from veil.host.datasets.admission import DatasetAdmission
 from veil.host.datasets.approvals import command_words, other_changes_words
 from veil.host.datasets.judging import OWNER_REFUSED, DatasetTerms
 from veil.host.datasets.programs import DatasetProgram, at_site
 from veil.host.datasets.record import RecordEntry, RecordEvent
+from veil.host.datasets.results import ResultFile, ResultNotice, ResultState
 from veil.host.datasets.rules import PERMISSION_WORDS, Dataset, Permission
 from veil.host.runtime.images.reference import parse_reference, without_scope
 from veil.host.runtime.ports import Container, ContainerState
@@ -32,6 +34,12 @@ from veil.secrecy.access.log import REPEATED_S
 
 _HELD_OPEN = (Permission.EXEC, Permission.PORT_FORWARD, Permission.INCOMING)
 """A connection that is opened under one of these permissions outlasts the permission, unless the container ends."""
+
+HELD_MAX = 64
+"""How many Instances may have their results held for one dataset. A further one waits until one of them is deleted."""
+
+_LASTING = (VolumeKind.CLAIM, VolumeKind.HOST_PATH, VolumeKind.NFS)
+"""Another program could read results in such a volume."""
 
 _HINT = "ask the site's operator, who sees the refusal with `veil dataset list`"
 
@@ -56,9 +64,11 @@ class DatasetGuard:
         self._cluster = admission.cluster
         self._clock = clock
         self._mount = mount
-        self._sessions: dict[tuple[ReplicaKey, Permission], float] = {}
+        self._sessions: dict[tuple[ReplicaKey, str], float] = {}
         """When sessions were recorded. One without a command is recorded once in REPEATED_S: clients ask again and again."""
-        self.runs = DatasetRuns(self._site.files.folder / "runs", self._site.files.record, clock)
+        self.results = self._site.files.results
+        self.runs = DatasetRuns(self._site.files.folder / "runs", self._site.files.record, self.results, clock)
+        self._holding = asyncio.Lock()
 
     def limited(self, plan: InstancePlan) -> InstancePlan:
         """Returns ``plan`` with the connections that all of its datasets allow now."""
@@ -112,7 +122,16 @@ class DatasetGuard:
             ).strip(),
         )
         run = OpenRun(entry=entry, signers=signers, finished_s=container.finished_s)
-        await self.runs.begin(key.text, DatasetUse(datasets=plan.datasets, granted=_granted(request)), container.id, run)
+        use = DatasetUse(datasets=plan.datasets, granted=_granted(request))
+        if not self.is_reviewed(key, plan.datasets):
+            await self.runs.begin(key.text, use, container.id, run)
+            return
+        async with self._holding:  # starts at the same time must not share the last place
+            others = [other for instance, other in self.runs.uses.items() if other.held and instance != key.text]
+            for terms in request.terms:
+                if sum(terms.dataset.name in other.datasets for other in others) >= HELD_MAX:
+                    raise _refusal(terms, f"this site holds the results of HELD_MAX={HELD_MAX} runs: delete finished workloads")
+            await self.runs.begin(key.text, use, container.id, run, holds=True)
 
     async def withdrawn(self, key: ReplicaKey, plan: InstancePlan, actual: Iterable[Container]) -> str:
         """Returns why the Instance's running containers have to stop; empty if they may go on. Raises OSError."""
@@ -143,8 +162,54 @@ class DatasetGuard:
         use = self.runs.uses.get(key.text)
         return frozenset((*(use.datasets if use else ()), *(datasets_of(desired.spec) if desired else ())))
 
-    def check(self, key: ReplicaKey, datasets: Iterable[str], permission: Permission) -> None:
+    def is_reviewed(self, key: ReplicaKey, datasets: Iterable[str]) -> bool:
+        """True if the Instance's output leaves only after a review: by the present rules, or by those of one of its starts."""
+        all_terms = filter(None, map(self._site.terms.get, datasets))
+        return self.runs.is_held(key.text) or any(terms.dataset.is_reviewed for terms in all_terms)
+
+    def check_unreviewed(self, key: ReplicaKey, datasets: Iterable[str]) -> None:
+        """Raises Forbidden if the Instance's output leaves only after a review. That binds the site's own users too."""
+        if self.is_reviewed(key, datasets):
+            raise Forbidden(
+                "the site reviews all output of this instance: `veil logs NAME --results FOLDER` fetches what it has released",
+                hint="`veil why NAME` says who has to act",
+            )
+
+    async def result_notice(self, key: ReplicaKey, *, records: bool) -> ResultNotice:
+        """Returns what the owner may know of the Instance's results. Raises NotFound, Forbidden, StorageUnavailable.
+
+        With ``records``, the record says that the owner fetches the released files.
+        """
+        use = self.runs.uses.get(key.text)
+        if use is None or use.held is None:
+            raise NotFound("the instance has not run on a dataset whose results are reviewed", hint="leave out --results")
+        contacts = []
+        for name in use.datasets:
+            terms = self._site.terms.get(name)
+            if terms is None or not terms.serves(self._cluster.owners(key.object_id)):
+                raise Forbidden("the site does not offer the instance's dataset to you now", hint="ask the site's operator")
+            contacts.append(terms.dataset.contact)
+        notice = ResultNotice(state=ResultState.RUNNING, run=use.held.run, contact=", ".join(dict.fromkeys(contacts)))
+        try:
+            result = await asyncio.to_thread(self.results.of, key.text)
+            if result is None or result.start.run != notice.run:
+                return notice
+            if records and result.released:
+                await self._note_session(key, use.datasets, "results", "fetch the released results", run=notice.run)
+        except OSError as error:
+            raise _disk_trouble() from error
+        return structs.replace(notice, state=result.state, reason=result.reason, files=result.released)
+
+    async def released_file(self, key: ReplicaKey, file: ResultFile) -> bytes:
+        """Returns the content of a file that a notice has named. Raises DigestMismatch, StorageUnavailable."""
+        try:
+            return await asyncio.to_thread(self.results.content, key.text, file)
+        except OSError as error:
+            raise _disk_trouble() from error
+
+    def check(self, key: ReplicaKey, datasets: Collection[str], permission: Permission) -> None:
         """Raises Forbidden unless all ``datasets`` give the Instance's owner ``permission``."""
+        self.check_unreviewed(key, datasets)
         for name in sorted(datasets):
             terms = self._site.terms.get(name)
             if terms is None or permission not in terms.dataset.allow or not terms.serves(self._cluster.owners(key.object_id)):
@@ -156,16 +221,21 @@ class DatasetGuard:
     async def open(self, key: ReplicaKey, datasets: Collection[str], permission: Permission, words: Sequence[str] = ()) -> None:
         """Returns once the owner may open a session and the record says so. Raises Forbidden."""
         self.check(key, datasets, permission)
+        await self._note_session(key, datasets, permission, PERMISSION_WORDS[permission], words=words)
+
+    async def _note_session(
+        self, key: ReplicaKey, datasets: Collection[str], kind: str, purpose: str, *, words: Sequence[str] = (), run: str = ""
+    ) -> None:
         now_s = self._clock.monotonic_s()
         self._sessions = {session: at_s for session, at_s in self._sessions.items() if now_s - at_s < REPEATED_S}
-        if not datasets or (not words and (key, permission) in self._sessions):
+        if not datasets or (not words and (key, kind + run) in self._sessions):
             return
         entry = self._entry(key, RecordEvent.SESSION, shlex.join(words))
         try:
-            await self.runs.note(sorted(datasets), structs.replace(entry, detail=f"To {PERMISSION_WORDS[permission]}."))
+            await self.runs.note(sorted(datasets), structs.replace(entry, detail=f"To {purpose}.", run=run))
         except OSError as error:
             raise Forbidden("the site cannot record the session", hint="ask its operator to check the node's disk") from error
-        self._sessions[key, permission] = now_s
+        self._sessions[key, kind + run] = now_s
 
     def _entry(self, key: ReplicaKey, event: RecordEvent, command: str) -> RecordEntry:
         owners = ", ".join(sorted(self._cluster.owners(key.object_id)))
@@ -181,6 +251,8 @@ class DatasetGuard:
                 raise _refusal(terms, OWNER_REFUSED)
             if plan.of_the_machine:
                 raise _refusal(terms, f"a template with a dataset cannot have {', '.join(plan.of_the_machine)}")
+            if terms.dataset.is_reviewed and any(volume.kind in _LASTING for volume in plan.volumes):
+                raise _refusal(terms, "its results are reviewed, so a template cannot mount claims, hostPath or nfs")
             if self._admission.obstacle(terms.dataset):
                 raise _refusal(terms, "the node cannot enforce its rules")
             all_terms.append(terms)
@@ -217,6 +289,10 @@ class DatasetGuard:
 
 def _refusal(terms: DatasetTerms, why: str) -> Forbidden:
     return Forbidden(f"dataset {terms.dataset.name}: {why}; ask {terms.dataset.contact}", hint=_HINT)
+
+
+def _disk_trouble() -> StorageUnavailable:
+    return StorageUnavailable("the site cannot read the results", hint="ask its operator to check the node's disk")
 
 
 def _pinned_digest(planned: Planned) -> str:

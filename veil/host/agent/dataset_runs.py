@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from veil.base.durable import replace_file
 from veil.base.types import Clock
 from veil.host.datasets.record import DatasetRecord, RecordEntry, RecordEvent
+from veil.host.datasets.results import HeldResults
 from veil.host.runtime.ports import Container, ContainerState
 
 log = logging.getLogger(__name__)
@@ -42,27 +43,38 @@ class DatasetUse(msgspec.Struct, frozen=True, kw_only=True):
     """What its containers may have open: folders and connections. The node stops them when it takes one of these back."""
     runs: dict[str, OpenRun] = {}
     """By the container's id."""
+    held: RecordEntry | None = None
+    """Its last start, if any start was under `results: reviewed`. Its output then stays closed, whatever the rules become."""
 
 
 class DatasetRuns:
     """Keeps the files in ``folder``, and writes to ``record``. Calls for one Instance must not overlap."""
 
-    def __init__(self, folder: Path, record: DatasetRecord, clock: Clock) -> None:
+    def __init__(self, folder: Path, record: DatasetRecord, results: HeldResults, clock: Clock) -> None:
+        self._results = results
         self._folder = folder
         self._record = record
         self._clock = clock
         self.uses: dict[str, DatasetUse] = {path.stem: _read(path) for path in folder.glob("*.json")}
         """By Instance."""
 
-    async def begin(self, instance: str, use: DatasetUse, id: str, run: OpenRun) -> None:
-        """Returns once the start of the container ``id`` is on the disk. Raises OSError."""
+    async def begin(self, instance: str, use: DatasetUse, id: str, run: OpenRun, *, holds: bool = False) -> None:
+        """Returns once the start of the container ``id`` is on the disk, and an earlier run's results are gone. Raises OSError.
+
+        With ``holds``, the Instance's output waits for a review.
+        """
+        await asyncio.to_thread(self._results.discard, instance)
         await self._end(instance, {id: "It ended; the node did not see how."})
         run = replace(run, entry=replace(run.entry, run=uuid.uuid4().hex[:12]))
         others = self.uses[instance].runs if instance in self.uses else {}
         # The other containers may still use a grant that was withdrawn since the last look. They have to be stopped for it.
         granted = use.granted | self.uses[instance].granted if others else use.granted
-        await self.keep(instance, replace(use, granted=granted, runs={**others, id: run}))
+        await self.keep(instance, replace(use, granted=granted, runs={**others, id: run}, held=run.entry if holds else None))
         await self.note(use.datasets, run.entry)
+
+    def is_held(self, instance: str) -> bool:
+        """True if the Instance's output leaves only after a review."""
+        return instance in self.uses and self.uses[instance].held is not None
 
     async def keep(self, instance: str, use: DatasetUse) -> None:
         """Replaces what is known of an Instance. Raises OSError."""
@@ -90,10 +102,14 @@ class DatasetRuns:
         except OSError as error:
             log.warning("%s: the end of a run on a dataset cannot be recorded: %s", instance, error)
 
-    async def forget(self, instance: str) -> None:
-        """Forgets an Instance of which no container and no log is left, once its ends are recorded."""
+    async def forget(self, instance: str, *, has_log: bool = False) -> None:
+        """Forgets an Instance of which no container is left, once its ends are recorded. Raises OSError.
+
+        A finished task ``has_log``. If that is held, it stays closed, and the results stay for as long as it does.
+        """
         await self.see(instance, (), why="its workload was deleted, changed or moved")
-        if instance in self.uses and not self.uses[instance].runs:
+        if instance in self.uses and not self.uses[instance].runs and not (has_log and self.is_held(instance)):
+            await asyncio.to_thread(self._results.discard, instance)
             (self._folder / f"{instance}.json").unlink(missing_ok=True)
             del self.uses[instance]
 
@@ -124,4 +140,4 @@ def _read(path: Path) -> DatasetUse:
         return msgspec.json.decode(path.read_bytes(), type=DatasetUse)
     except (OSError, msgspec.DecodeError) as error:
         log.warning("%s cannot be read: %s", path, error)
-        return DatasetUse(datasets=(_UNREADABLE,))
+        return DatasetUse(datasets=(_UNREADABLE,), held=RecordEntry(event=RecordEvent.DAMAGED, dataset=""))

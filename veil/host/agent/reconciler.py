@@ -16,6 +16,7 @@ from veil.base.types import NO_NAMESPACE, NamespaceId, ReplicaKey
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.host.agent.assignments import Assignments, Plans
 from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.dataset_results import freeze_results
 from veil.host.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
 from veil.host.agent.ends import as_completed, as_remembered, container_reports, last_end
 from veil.host.agent.ephemeral import EphemeralContainers
@@ -28,6 +29,7 @@ from veil.host.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan
 from veil.host.agent.probing.prober import ContainerProber
 from veil.host.agent.restarts import RestartRequests
 from veil.host.agent.status import (
+    OUT_OF_MEMORY,
     ending_status,
     evicted,
     instance_status,
@@ -309,6 +311,11 @@ class InstanceReconciler:
             cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
+        if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
+            cause = cause if cause == OUT_OF_MEMORY else ""  # a runtime's error can quote a path that the program has made
+            if status.phase in ("Succeeded", "Failed") and not any(map(is_running, actual)):
+                # This comes before the status, on which a task's volumes are removed.
+                await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         self._assignments.containers[key] = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
         self._assignments.publish(key, status, said=cause)
@@ -358,6 +365,6 @@ class InstanceReconciler:
         await self._remove_volumes(instance, namespace_id, for_good=True)
         await asyncio.to_thread(self._evictions.remove, instance)
         if self._datasets is not None:
-            await self._datasets.runs.forget(instance)
+            await self._datasets.runs.forget(instance, has_log=instance in self._logs.spared)
         if self._networks is not None:
             await self._networks.remove(instance)

@@ -8,12 +8,14 @@ from veil.base.types import LogOptions, Obj, ReplicaKey
 from veil.errors import Forbidden, InvalidInput
 from veil.host.agent.assignments import Assignments
 from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.dataset_results import released_results
 from veil.host.agent.ephemeral import EphemeralContainers
 from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.kept import KeptLogs
 from veil.host.agent.network.connections import connect
 from veil.host.agent.plan.keys import DesiredInstance, container_id
 from veil.host.agent.restarts import RestartRequests
+from veil.host.datasets.results import AS_CONTAINER
 from veil.host.datasets.rules import Permission
 from veil.host.runtime.ports import ExecSession, JoiningRuntime, Runtime
 from veil.model.manifest.sidecars import lasting
@@ -53,17 +55,29 @@ class InstanceSessions:
 
         Its name may be left out when there is one (init containers aside). Raises NotFound, InvalidInput, Forbidden.
         """
-        datasets = frozenset() if options.for_site else await self._open(key, Permission.LOGS)
+        if options.container == AS_CONTAINER and self._datasets is not None:
+            async for piece in released_results(self._datasets, key, with_files=options.tail_lines != 0):
+                yield piece
+            return
+        datasets = self._datasets_at(key) if options.for_site else await self._open(key, Permission.LOGS)
+        self._check_log(key, datasets, options)
         kept = self._kept_logs.of(key).containers
         only = kept[0] if len(kept) == 1 else _only_container(self._assignments.get(key))
         name = self._logs.choose(key.text, options.container or only)
         pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._may_write(key, name))
         async with contextlib.aclosing(pieces):
             async for piece in pieces:
-                if self._datasets is not None and not options.for_site:  # the site may withdraw its permission meanwhile
-                    datasets |= self._datasets.datasets_at(key, self._assignments.get(key))
-                    self._datasets.check(key, datasets, Permission.LOGS)
+                datasets |= self._datasets_at(key)
+                self._check_log(key, datasets, options)  # the site may withdraw its permission meanwhile
                 yield piece
+
+    def _check_log(self, key: ReplicaKey, datasets: frozenset[str], options: LogOptions) -> None:
+        if self._datasets is None:
+            return
+        if options.for_site:
+            self._datasets.check_unreviewed(key, datasets)
+        else:
+            self._datasets.check(key, datasets, Permission.LOGS)
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
         """Starts a command in a container of the Instance; its name may be left out when there is one beside sidecars.
@@ -117,11 +131,15 @@ class InstanceSessions:
 
     async def _open(self, key: ReplicaKey, permission: Permission, command: Sequence[str] = ()) -> frozenset[str]:
         """Returns the Instance's datasets, if their rules allow the session. Raises Forbidden."""
+        datasets = self._datasets_at(key)
+        if self._datasets is not None:
+            await self._datasets.open(key, datasets, permission, command)
+        return datasets
+
+    def _datasets_at(self, key: ReplicaKey) -> frozenset[str]:
         if self._datasets is None:
             return frozenset()
-        datasets = self._datasets.datasets_at(key, self._assignments.get(key)).union(self._kept_logs.of(key).datasets)
-        await self._datasets.open(key, datasets, permission, command)
-        return datasets
+        return self._datasets.datasets_at(key, self._assignments.get(key)).union(self._kept_logs.of(key).datasets)
 
 
 def _names(desired: DesiredInstance) -> list[str]:

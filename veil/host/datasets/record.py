@@ -33,6 +33,8 @@ class RecordEvent(StrEnum):
     STARTED = "start"
     ENDED = "end"
     SESSION = "connect"
+    RELEASED = "release"
+    REFUSED = "refuse"
     DAMAGED = "damaged"
     """Stands for a line that cannot be read."""
 
@@ -45,7 +47,7 @@ class RecordEntry(msgspec.Struct, frozen=True, kw_only=True):
     time: str = ""
     """When it happened, in UTC, as RFC 3339 writes it."""
     who: str = ""
-    """Names the owner's accounts for a run, and the machine's user for an approval."""
+    """Names the owner's accounts for a run, and the machine's user for an approval or a review."""
     workload: str = ""
     container: str = ""
     image: str = ""

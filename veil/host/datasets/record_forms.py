@@ -19,9 +19,11 @@ _EVENT_SENTENCES = {
     RecordEvent.STARTED: "A program started on the data",
     RecordEvent.ENDED: "The program ended",
     RecordEvent.SESSION: "The owner asked for access to a program",
+    RecordEvent.RELEASED: "The site released results",
+    RecordEvent.REFUSED: "The site refused to release results",
     RecordEvent.DAMAGED: "A line of the record is damaged",
 }
-_DECISIONS = (RecordEvent.APPROVED, RecordEvent.WITHDRAWN)
+_DECISIONS = (RecordEvent.APPROVED, RecordEvent.WITHDRAWN, RecordEvent.RELEASED, RecordEvent.REFUSED)
 _HEAD = ("Time (UTC)", "Dataset", "What happened")
 
 _PREFACE = """\

@@ -45,6 +45,9 @@ PERMISSION_WORDS = {
 }
 """Each completes "the owner may …"."""
 
+AROUND_REVIEW = frozenset({Permission.LOGS, Permission.EXEC, Permission.PORT_FORWARD, Permission.VOLUMES})
+"""Each of these would carry results past a reviewer, so a dataset with reviewed results gives none."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dataset:
@@ -68,6 +71,8 @@ class Dataset:
     allow: frozenset[Permission] = frozenset()
     variables: frozenset[str] = frozenset()
     """A template may set these environment variables to any value."""
+    is_reviewed: bool = False
+    """True if a run's log and files stay at the site until a reviewer releases them."""
 
     def workloads_in(self, namespace: str) -> frozenset[str]:
         """Returns the names of the workloads that a program of ``namespace`` may connect to."""
@@ -90,4 +95,5 @@ class Dataset:
             f"Images: {', '.join([*sorted(self.images), *signed]) or 'only those approved one by one'}. "
             f"Programs may connect to: {', '.join(self.destinations) or 'nothing'}. "
             f"Owners may also: {'; '.join(allowed) or 'nothing'}. Contact: {self.contact}."
+            f"{' Results leave only after a review.' if self.is_reviewed else ''}"
         )

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from veil.errors import ConfigInvalid, FieldError, ManifestInvalid
 from veil.host.datasets.addresses import DatabaseAddress, database_address
-from veil.host.datasets.rules import MOUNT_PATH_DEFAULT, Dataset, Permission
+from veil.host.datasets.rules import AROUND_REVIEW, MOUNT_PATH_DEFAULT, Dataset, Permission
 from veil.host.signatures.signers import ImageSigner, read_signer
 from veil.model.manifest.parse import MANIFEST_MAX_BYTES, documents
 from veil.model.manifest.values.located import Located
@@ -49,6 +49,7 @@ _FIELDS = {
     "connectTo": _list({"type": "string", "description": "a workload as NAMESPACE/NAME, or a database as ADDRESS:PORT"}),
     "allow": _list({"enum": [permission.value for permission in Permission], "description": f"one of {', '.join(Permission)}"}),
     "variables": _list(_text("[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable")),
+    "results": {"enum": ["reviewed"], "description": "reviewed, or left out"},
 }
 
 SCHEMA: dict[str, Any] = {
@@ -155,6 +156,9 @@ def _dataset(name: str, fields: dict[str, Any], located: Located, errors: list[F
             databases |= set() if text in workloads else {database_address(text)}
         except ValueError as error:
             errors.append(located.error(("datasets", name, "connectTo", index), str(error)))
+    for index, permission in enumerate(fields.get("allow", ()) if "results" in fields else ()):
+        if permission in AROUND_REVIEW:
+            errors.append(located.error(("datasets", name, "allow", index), f"{permission} would let results leave unreviewed"))
     return Dataset(
         name=name,
         path=Path(fields["path"]),
@@ -168,4 +172,5 @@ def _dataset(name: str, fields: dict[str, Any], located: Located, errors: list[F
         databases=frozenset(databases),
         allow=frozenset(map(Permission, fields.get("allow", ()))),
         variables=frozenset(fields.get("variables", ())),
+        is_reviewed="results" in fields,
     )

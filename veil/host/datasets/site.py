@@ -17,6 +17,7 @@ from veil.host.datasets.approvals import Approval, Approvals, WaitingProgram, Wa
 from veil.host.datasets.judging import DatasetTerms
 from veil.host.datasets.programs import DatasetProgram
 from veil.host.datasets.record import DatasetRecord, RecordEntry, RecordEvent
+from veil.host.datasets.results import RESULTS, HeldResults
 from veil.host.datasets.rules import Dataset
 from veil.host.datasets.rules_file import DEFAULT_FILE, datasets_in, read_content
 from veil.model.wire.datasets import APPROVED_OWNERS_MAX
@@ -53,6 +54,7 @@ class DatasetFiles:
         self.record = DatasetRecord(self.folder)
         self.approvals = Approvals(self.folder)
         self.waiting = WaitingPrograms(self.folder)
+        self.results = HeldResults(directory / RESULTS, self.record)  # outside of FOLDER, which a backup carries off the machine
 
     def read(self) -> dict[str, DatasetTerms]:
         """Returns the datasets by name. Blocks. Raises ManifestInvalid, ConfigInvalid, OSError."""

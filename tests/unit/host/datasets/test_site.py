@@ -57,6 +57,11 @@ def test_an_account_needs_no_quotes_and_all_is_closed_by_default() -> None:
         (RULES + "    connectTo: [{host: 10.0.0.5}]\n", 6, "ADDRESS:PORT"),
         (RULES.replace("path: /srv/heart", "connectTo: [10.0.0.5:5432]"), 2, "a file that has its address and login"),
         (RULES + "    images:\n      - app:1\n", 7, "a digest"),
+        (RULES + "    results: open\n", 6, "must be reviewed"),
+        *(
+            (RULES + f"    results: reviewed\n    allow: [args, {way}]\n", 7, f"{way} would let results leave unreviewed")
+            for way in ("logs", "exec", "port-forward", "volumes")
+        ),
         (RULES + "    allow: [everything]\n", 6, "one of command"),
         (RULES + "    signers: [missing.pub]\n", 6, "cannot be read"),
         (RULES + "    path: /srv\n", 6, "twice"),

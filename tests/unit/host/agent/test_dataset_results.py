@@ -1,0 +1,212 @@
+"""An agent holds what a run on a reviewed dataset has left, and gives its owner only what a reviewer has released."""
+
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.host.agent.hospital import DATA, VOLUMES, Hospital
+from tests.unit.host.agent.host import Host
+from veil.base.types import LogOptions
+from veil.errors import ContainerFailed, DigestMismatch, Forbidden, NotFound, VeilError
+from veil.host.agent import dataset_guard
+from veil.host.agent.agent import RESYNC_S
+from veil.host.agent.dataset_guard import DatasetGuard
+from veil.host.agent.dataset_results import LOG_HELD_MAX_BYTES
+from veil.host.agent.logs.kept import KeptLog
+from veil.host.datasets.results import AS_CONTAINER, HeldResult
+
+pytestmark = pytest.mark.looptime
+
+MARKER = "Zq7marker"
+CONTAINER = {
+    "volumeMounts": [DATA, {"name": "results", "mountPath": "/tmp/results"}],
+    "terminationMessagePolicy": "FallbackToLogsOnError",
+}
+TEMPLATE: dict[str, Any] = {"restartPolicy": "Never", "volumes": [*VOLUMES, {"name": "results", "emptyDir": {}}]}
+
+
+@pytest.fixture(autouse=True)
+async def _reviewed(hospital: Hospital) -> None:
+    await hospital.rules(results="reviewed")
+
+
+async def start(hospital: Hospital) -> None:
+    """Runs a program that puts the marker into all that it can write, beside one harmless file."""
+    host = hospital.host
+    await hospital.run(CONTAINER, **TEMPLATE)
+    spec = host.machine.records[host.id()].spec
+    (folder,) = [mount.source for mount in spec.mounts if mount.destination == "/tmp/results"]
+    (folder / "mean.txt").write_text("60")
+    (folder / MARKER).write_text(MARKER)
+    (folder / f"{MARKER} link").symlink_to(MARKER)
+    host.machine.write(host.id(), stdout=MARKER.encode(), stderr=MARKER.encode())
+    if spec.last_words is not None:
+        spec.last_words.write_text(MARKER)
+
+
+async def finish(hospital: Hospital) -> HeldResult:
+    hospital.host.machine.finish(hospital.host.id(), 3)
+    await hospital.host.until(lambda: hospital.host.status().phase == "Failed", 60)
+    (result,) = hospital.files.results.on("heart").values()
+    return result
+
+
+def decide(hospital: Hospital, result: HeldResult, *release: str, refusal: str = "") -> None:
+    hospital.files.results.decide("heart", result.start.run, release=release, refusal=refusal, by="ada", at_s=1.0)
+
+
+async def read(host: Host, **options: Any) -> bytes:
+    return b"".join([piece async for piece in host.agent.sessions.logs(host.key(), LogOptions(**options))])
+
+
+async def fetched(host: Host) -> tuple[str, list[str], bytes]:
+    line, _, contents = (await read(host, container=AS_CONTAINER)).partition(b"\n")
+    notice = json.loads(line)
+    return notice["state"], [file["name"] for file in notice["files"]], contents
+
+
+async def leaks(host: Host) -> list[str]:
+    """Returns all answers, statuses and errors of the agent that have the marker, and each session that it opens."""
+    agent, key = host.agent, host.key()
+    answers = [repr((host.heard, agent.details(key), agent.words(), agent.containers(key)))]
+    asked: list[dict[str, Any]] = [{}, {"previous": True}, {"container": AS_CONTAINER}]
+    for options in [choice | {"for_site": for_site} for choice in asked for for_site in (False, True)]:
+        try:
+            answers.append(repr(await read(host, **options)))
+        except VeilError as error:
+            answers.append(f"{error.message} {error.hint}")
+    sessions: list[Callable[[], Awaitable[object]]] = [
+        lambda: agent.sessions.open_exec(key, "", ["cat"], tty=False),
+        lambda: agent.sessions.open_port(key, 80),
+        lambda: agent.sessions.add_ephemeral(key, {"name": "debug", "image": "app:1"}),
+    ]
+    for session in sessions:
+        with pytest.raises((Forbidden, NotFound)):
+            await session()
+    return [answer for answer in answers if MARKER in answer]
+
+
+async def test_the_marker_leaves_neither_before_a_release_nor_after_a_refusal_nor_from_a_second_run(
+    hospital: Hospital, host: Host
+) -> None:
+    await start(hospital)
+    assert (await leaks(host), await fetched(host)) == ([], ("running", [], b""))
+    first = await finish(hospital)
+    assert [file.name for file in first.files] == ["logs/main.log", f"results/{MARKER}", "results/mean.txt"]
+    assert (await leaks(host), await fetched(host)) == ([], ("waiting", [], b""))
+    decide(hospital, first, "results/mean.txt")
+    assert (await leaks(host), await fetched(host)) == ([], ("released", ["results/mean.txt"], b"60"))
+    assert [entry.run for entry in hospital.events("connect")] == [first.start.run]
+
+    host.agent.sessions.restart(host.key())
+    await start(hospital)
+    assert (await leaks(host), await fetched(host)) == ([], ("running", [], b""))
+    second = await finish(hospital)
+    assert (await leaks(host), await fetched(host)) == ([], ("waiting", [], b""))
+    with pytest.raises(NotFound):
+        decide(hospital, first, "logs/main.log")
+    decide(hospital, second, refusal="it has names")
+    assert (await leaks(host), await fetched(host)) == ([], ("refused", [], b""))
+    assert MARKER not in repr(list(hospital.files.record.entries()))
+
+
+async def test_the_search_finds_a_released_marker(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    decide(hospital, await finish(hospital), "logs/main.log")
+    assert await leaks(host)
+
+
+async def test_the_search_catches_a_guard_that_lets_the_log_out(
+    hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(DatasetGuard, "check_unreviewed", lambda *arguments: None)
+    await start(hospital)
+    assert await leaks(host)
+
+
+async def test_a_runtimes_error_stays_at_the_site(hospital: Hospital, host: Host) -> None:
+    host.machine.fail_next("start", ContainerFailed(f"mkdir /tmp/{MARKER}: not a directory"), times=9)
+    host.want(hospital.study(CONTAINER, **TEMPLATE))
+    await host.until(lambda: host.status().reason == "ContainerError", 60)
+    assert await leaks(host) == []
+
+
+async def test_a_run_stays_held_over_a_restart_of_the_node_and_without_the_rule(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    await hospital.rules(allow=["logs", "exec", "port-forward"])
+    await hospital.restart()
+    host.want(hospital.study(CONTAINER, **TEMPLATE))
+    await finish(hospital)
+    assert (await leaks(host), await fetched(host)) == ([], ("waiting", [], b""))
+
+
+async def test_a_damaged_note_of_the_run_opens_nothing(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    await finish(hospital)
+    await hospital.rules(allow=["logs"])
+    (hospital.files.folder / "runs" / f"{host.key().text}.json").write_text("{")
+    await hospital.restart()
+    assert await leaks(host) == []
+
+
+async def test_the_owner_gets_the_frozen_bytes_or_none(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    result = await finish(hospital)
+    host.machine.write(host.id(), stdout=b"later")
+    await hospital.restart()
+    host.want(hospital.study(CONTAINER, **TEMPLATE))
+    await host.until(lambda: host.status().phase == "Failed", 60)
+    decide(hospital, result, "logs/main.log")
+    assert (await fetched(host))[2] == 2 * MARKER.encode()
+    hospital.files.results.path(host.key().text, result.files[0]).write_text("changed")
+    with pytest.raises(DigestMismatch):
+        await fetched(host)
+    await hospital.rules(results="reviewed", owners=[])
+    with pytest.raises(Forbidden):
+        await fetched(host)
+
+
+async def test_a_long_log_keeps_its_end(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    host.machine.write(host.id(), stderr=b"x\n" * LOG_HELD_MAX_BYTES + b"end")
+    result = await finish(hospital)
+    content = hospital.files.results.content(host.key().text, result.files[0])
+    assert (len(content), content[-3:], "its beginning" in result.left_out[0]) == (LOG_HELD_MAX_BYTES, b"end", True)
+
+
+async def test_results_last_as_long_as_a_finished_tasks_log(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    result = await finish(hospital)
+    host.agent.kept_logs.keep(host.key(), KeptLog(("main",), ("heart",)))
+    host.want()
+    await host.until(lambda: not host.agent.statuses(), 60)
+    await hospital.rules(allow=["logs"])
+    decide(hospital, result, "results/mean.txt")
+    assert (await leaks(host), (await fetched(host))[2]) == ([], b"60")
+    host.agent.kept_logs.remove(host.key())
+    await host.until(lambda: not hospital.files.results.on("heart"), 2 * RESYNC_S)
+
+
+async def test_a_further_run_waits_until_a_held_one_is_deleted(
+    hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(dataset_guard, "HELD_MAX", 1)
+    await start(hospital)
+    await finish(hospital)
+    first = hospital.study(CONTAINER, **TEMPLATE)
+    second = replace(first, key=host.key(2))
+    host.want(first, second)
+    await host.until(lambda: "HELD_MAX=1" in host.status(2).message, 60)
+    assert not host.running()
+    host.want(second)
+    await host.until(lambda: host.status(2).phase == "Running", 120)
+    assert not hospital.files.results.on("heart")
+
+
+async def test_no_approval_opens_a_volume_that_outlives_the_run(hospital: Hospital, host: Host) -> None:
+    host.want(hospital.study({"volumeMounts": [DATA, {"name": "kept", "mountPath": "/tmp/kept"}]}))
+    assert "cannot mount claims" in await hospital.refusal()
+    assert not hospital.files.waiting.of("heart")
