@@ -1,5 +1,6 @@
 """These ports give the API the cluster at a glance, and the approvals that wait for the node's operator."""
 
+from collections.abc import Callable, Collection
 from typing import Protocol
 
 from veil.base.types import Obj
@@ -26,6 +27,16 @@ class DatasetSource(Protocol):
 
     def approve(self, name: str, request: str, *, by: str, note: str) -> Obj:
         """Approves the program that waits under the id ``request``. Raises Forbidden, NotFound."""
+        ...
+
+    def result_file(self, name: str, run: str, file: str, *, may: Callable[[str], bool]) -> Obj:
+        """Returns a file of a run's results. ``may`` has to be true for each dataset of the run. Raises Forbidden, NotFound."""
+        ...
+
+    def review(
+        self, name: str, run: str, *, release: Collection[str], refusal: str, by: str, note: str, may: Callable[[str], bool]
+    ) -> Obj:
+        """Releases these files of a run, or refuses all. Raises Forbidden, NotFound, InvalidInput, Conflict."""
         ...
 
 

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.browser.sample import IMAGE, PROGRAM, condition, member
+from tests.doubles.results import hold
 from veil.base.types import Obj
 from veil.client.kinds import WORKLOADS
 from veil.client.rollouts import RESTARTED_AT
@@ -168,3 +169,23 @@ async def test_a_crashing_workload_shows_its_state_its_source_and_its_last_lines
     await expect(page.get_by_role("row").filter(has_text="mail-1-1").first).to_contain_text("Crashing")
     for text in ("veil logs mail-1-1 -n default", "commit it to Git", "no database"):
         await expect(page.locator(".reason")).to_contain_text(text)
+
+
+async def test_results_are_read_as_text_and_released_or_refused(sample: SampleConsole, page: Any, tmp_path: Path) -> None:
+    files = DatasetFiles(tmp_path, None)
+    hold(files, "first", {"results/table.csv": b"<b>bold</b>\x1b[2J", "results/plot.png": b"\x89PNG"})
+    hold(files, "second", {"results/rows.csv": b"ann,61"})
+    await enter(page, sample.address("node-operator"))
+    await expect(page.locator("main")).to_contain_text("the results of 2 runs to review")
+    await page.get_by_role("link", name="Datasets").click()
+    for name, shown in (("table.csv", "<b>bold</b>\\u{1b}[2J"), ("plot.png", "Not shown")):
+        await page.locator("summary", has_text=name).click()
+        await expect(page.locator("details", has_text=name)).to_contain_text(shown)
+    await page.get_by_role("button", name="Release").first.click()
+    await page.get_by_label("results/table.csv").check()
+    await page.get_by_role("dialog").get_by_role("button", name="Release").click()
+    await expect(page.locator("summary")).to_have_count(1)
+    await confirm(page, "Refuse", {"Reason": "it has names"})
+    first, second = files.results.on("heart").values()
+    assert ([file.name for file in first.released], second.reason) == (["results/table.csv"], "it has names")
+    assert [(entry.event, entry.who) for entry in files.record.entries()] == [("release", "ada"), ("refuse", "ada")]

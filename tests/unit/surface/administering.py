@@ -18,6 +18,7 @@ from msgspec import inspect
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
 from tests.doubles.image_archives import layer_with, write_archive
+from tests.doubles.results import hold
 from tests.unit.cli.node_reset.commands import make_node
 from tests.unit.model.wire.examples import example
 from tests.unit.surface.entries import Entries
@@ -257,6 +258,9 @@ def _datasets(place: _Place) -> None:
     DatasetFiles(place.home, None).waiting.add("heart", waits)
     place.told("dataset", "approve", "heart", approved)
     place.told("dataset", "approve", "heart", "--owner", SOMEBODY)
+    hold(DatasetFiles(place.home, None), "5f1c0a7be214", {"results/mean.txt": b"60"})
+    place.told("dataset", "review", "heart", "5f1c0a7be214")
+    place.told("dataset", "review", "heart", "5f1c0a7be214", "--release", "results/mean.txt")
     place.told("dataset", "list")
     for what in (approved, SOMEBODY):
         place.told("dataset", "withdraw", "heart", what)

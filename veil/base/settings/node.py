@@ -78,7 +78,7 @@ class NodeSettings:
     api_approvals: tuple[str, ...] = setting(
         "VEIL_API_APPROVALS",
         "what the node's token and operators may approve in the console, comma separated: members (with the organisation's "
-        "vote), datasets (programs on them); empty leaves both to commands on this machine",
+        "vote), datasets (their programs and results); empty leaves both to commands on this machine",
         value.some_of("members", "datasets"),
         (),
     )

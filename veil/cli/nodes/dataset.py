@@ -1,4 +1,4 @@
-"""Implements `veil dataset`, which approves what may run on a node's datasets, and shows what has run.
+"""Implements `veil dataset`, which approves what may run on a node's datasets and what may leave, and shows what has run.
 
 It works on the node's files. Only the names of organisations come from the registry, or from the running node.
 """
@@ -44,7 +44,7 @@ def dataset() -> None:
 @_json_option
 @directory_option
 def list_(name: str | None, output: str | None, directory: Path) -> None:
-    """Show the datasets of the node in --dir, or the dataset NAME: rules, approvals, and what the node has refused.
+    """Show the datasets of the node in --dir, or the dataset NAME: rules, approvals, refused programs, and results.
 
     A node has at most 6 datasets with 16 owners in all, and a template 4 datasets. A contact has 64 bytes, and each list of the
     file 256 entries. The node lists the newest 64 refused programs of each dataset, and records 16,384 characters of a command.
@@ -142,6 +142,40 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
         click.echo(dump({"dataset": name, "withdrawn": [approval_fields(entry) for entry in removed]}, output))
 
 
+@dataset.command(short_help="read a run's results, and release or refuse them")
+@click.argument("name")
+@click.argument("run")
+@click.argument("names", metavar="[FILE]...", nargs=-1)
+@click.option("--release", is_flag=True, help="let the run's owner fetch the named files, and no others")
+@click.option("--refuse", metavar="REASON", help="release nothing; the run's owner reads the reason")
+@_note_option
+@_json_option
+@directory_option
+def review(
+    name: str, run: str, names: tuple[str, ...], release: bool, refuse: str | None, note: str, output: str | None, directory: Path
+) -> None:
+    """Print the files that RUN has left on the dataset NAME, or only each FILE. With --release or --refuse, decide on them.
+
+    `veil dataset list` shows the runs of a dataset with `results: reviewed`. A decision is final. Control signs are printed as
+    escapes. For a file that is no text or has more than 1 MiB, the command prints where its frozen copy is.
+    """
+    from veil.host.datasets.listing import file_lines, file_with_text, result_fields
+    from veil.host.datasets.results import named_files
+
+    is_decision = release or refuse is not None
+    if (release and (refuse is not None or not names)) or (refuse is not None and names) or (note and not is_decision):
+        raise ConfigInvalid("give either --release with each FILE, or --refuse with a reason", hint="without both it only prints")
+    with _files(directory) as files:
+        if is_decision:
+            result = files.results.decide(name, run, release=names, refusal=refuse or "", by=_user(), at_s=time.time(), note=note)
+            words = f"{len(result.released)} of {len(result.files)} files released" if release else "results refused"
+            click.echo(dump(result_fields(result), output) if output else f"dataset/{name}: run {run}: {words}")
+            return
+        instance, result = files.results.find(name, run)
+        shown = [file_with_text(files.results, instance, file) for file in named_files(result, names) or result.files]
+    click.echo(dump({"files": shown}, output) if output else "\n\n".join("\n".join(file_lines(file)) for file in shown))
+
+
 @dataset.command(short_help="show what has run on a dataset, and for whom")
 @click.argument("name", required=False)
 @click.option("-o", "--output", type=click.Choice(["text", "csv", "json"]), default="text", help="the form (default: text)")
@@ -151,9 +185,9 @@ def record(name: str | None, output: str, directory: Path) -> None:
 
     To hand it over, write it to a file: veil dataset record heart-2026 -o csv > heart-2026.csv
 
-    The record has each change of the rules, each approval and withdrawal, each start and end with owner, image and command, and
-    each session that you allow; for logs and ports, one a minute. It omits the contents of variables and files, but a command
-    has the value of each $(NAME) in it, also a Secret's.
+    The record has each change of the rules, each approval and withdrawal, each start and end with owner, image and command, each
+    review, and each session that you allow; for logs, results and ports, one a minute. It omits the contents of variables and
+    files, but a command has the value of each $(NAME) in it, also a Secret's.
     """
     from veil.host.datasets.record_forms import as_csv, as_text, entry_fields
 

@@ -1,4 +1,4 @@
-"""Shows a dataset to its operator, as JSON and as lines. Pure."""
+"""Shows a dataset to its operator, as JSON and as lines."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,9 +10,13 @@ from veil.host.datasets.approvals import Approval, WaitingProgram
 from veil.host.datasets.judging import DatasetTerms
 from veil.host.datasets.programs import DatasetProgram
 from veil.host.datasets.readable import readable
+from veil.host.datasets.results import HeldResult, HeldResults, ResultFile, ResultState
+
+SHOWN_MAX_BYTES = 1 << 20
+"""A reviewer opens a larger file with another program."""
 
 
-def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str) -> dict[str, Any]:
+def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str, results: Iterable[HeldResult]) -> dict[str, Any]:
     """Returns a dataset with its approvals, and with the refused programs that its rules would still refuse."""
     dataset = terms.dataset
     return {
@@ -29,7 +33,39 @@ def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str)
         "variables": sorted(dataset.variables),
         "approvals": [approval_fields(approval) for approval in terms.approvals],
         "waiting": [_waiting_fields(refused) for refused in waiting if terms.still_waits(refused)],
+        "reviewed": dataset.is_reviewed,
+        "results": [result_fields(result) for result in results],
     }
+
+
+def result_fields(result: HeldResult) -> dict[str, Any]:
+    """Returns a run's results as JSON has them, without the files' contents."""
+    start = result.start
+    return {
+        "run": start.run,
+        "state": result.state.value,
+        "time": rfc3339(result.at_s),
+        "workload": start.workload,
+        "owners": start.who.split(", "),
+        "image": start.image,
+        "command": start.command,
+        "files": [_file_fields(file) | {"released": file in result.released} for file in result.files],
+        "leftOut": list(result.left_out),
+        "reason": result.reason,
+    }
+
+
+def file_with_text(results: HeldResults, instance: str, file: ResultFile) -> dict[str, Any]:
+    """Returns a frozen file as JSON has it. Its text is whole or None, never a part. Blocks. Raises OSError, DigestMismatch."""
+    try:
+        text = results.content(instance, file).decode() if file.size_bytes <= SHOWN_MAX_BYTES else None
+    except UnicodeDecodeError:
+        text = None
+    return _file_fields(file) | {"path": str(results.path(instance, file)), "text": text}
+
+
+def _file_fields(file: ResultFile) -> dict[str, Any]:
+    return {"name": file.name, "sizeBytes": file.size_bytes, "sha256": file.sha256}
 
 
 def approval_fields(approval: Approval) -> dict[str, Any]:
@@ -60,6 +96,7 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
         "Signers": ", ".join(shown["signers"]),
         "Connects to": ", ".join(shown["connectTo"]) or "nothing",
         "Allows": ", ".join([*shown["allow"], *(f"${name}" for name in shown["variables"])]),
+        "Results": "reviewed" if shown["reviewed"] else "",
     }
     lines = [f"Dataset {shown['name']}", *_fields(rules, "  ")]
     for entry in shown["approvals"]:
@@ -69,6 +106,30 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
         lines += ["", f"  Waiting {entry['id']}, since {entry['time']}", *_fields(request, "    "), *_program_lines(entry)]
         if entry["digest"]:
             lines += _fields({"To approve": f"veil dataset approve {shown['name']} --request {entry['id']}"}, "    ")
+    for entry in shown["results"]:
+        lines += ["", *_result_lines(shown["name"], entry)]
+    return [printable(line) for line in lines]
+
+
+def _result_lines(dataset: str, entry: Mapping[str, Any]) -> Iterator[str]:
+    yield f"  Results of run {entry['run']}, {entry['time']}: {entry['state']}"
+    run = {"Workload": entry["workload"], "Owner": ", ".join(entry["owners"]), "Image": entry["image"]}
+    yield from _fields(run | {"Command": entry["command"], "Reason": entry["reason"]}, "    ")
+    for file in entry["files"]:
+        yield from _fields({"Released" if file["released"] else "File": f"{file['name']}, {file['sizeBytes']} bytes"}, "    ")
+    for words in entry["leftOut"]:
+        yield from _fields({"Left out": words}, "    ")
+    if entry["state"] == ResultState.WAITING:
+        yield from _fields({"To read": f"veil dataset review {dataset} {entry['run']}"}, "    ")
+
+
+def file_lines(shown: Mapping[str, Any]) -> list[str]:
+    """Returns the lines for what :func:`file_with_text` returns. Each line of the program's text begins with a bar."""
+    lines = [f"{shown['name']}, {shown['sizeBytes']} bytes, sha256:{shown['sha256']}"]
+    if shown["text"] is None:
+        lines.append(f"  NOT SHOWN: it is no text, or too long. Open a copy of {shown['path']}")
+    elif shown["text"]:
+        lines += [f"  | {line.expandtabs()}" for line in shown["text"].removesuffix("\n").split("\n")]
     return [printable(line) for line in lines]
 
 

@@ -58,6 +58,7 @@ _NODE_OPERATOR = (
     *_rules("get", {GROUP: "placements/audit placements/transcript"}),
     *_rules("list patch", {GROUP: "lending"}),
     *_rules("list create delete", {GROUP: "datasets datasets/approval invitations/approval"}),
+    *_rules("get create", {GROUP: "datasets/results"}),
     *_rules("list", {GROUP: "usage"}),
     RoleRule(verbs=("get",), paths=("/metrics",)),
 )

@@ -229,6 +229,7 @@ ROUTES: Mapping[str, Content] = {
     "/apis/veil.dev/v1alpha1/clusterpolicies/cluster/scheduled": Content.PUBLISHED,
     "/apis/veil.dev/v1alpha1/datasets": Content.NODE,
     "/apis/veil.dev/v1alpha1/datasets/{name}/approval": Content.NODE,
+    "/apis/veil.dev/v1alpha1/datasets/{name}/results": Content.NODE,
     "/apis/veil.dev/v1alpha1/exposedworkloads": Content.NODE,
     "/apis/veil.dev/v1alpha1/fits": Content.PLACES,
     "/apis/veil.dev/v1alpha1/invitations/{name}/approval": Content.NODE,

@@ -10,6 +10,7 @@ import pytest
 
 from tests.browser.sample import PROGRAM, Overview, Roles, datasets
 from tests.doubles.api import FakeNode
+from tests.doubles.results import hold
 from veil.api.routes.overview import TEXT_MAX
 from veil.base.types import Obj, Secret
 from veil.client.api import ApiClient
@@ -25,7 +26,7 @@ HEART, WAITING = "datasets/heart/approval", {"request": PROGRAM.id}
 
 def test_requests_stay_on_the_machine_unless_datasets_are_opened(tmp_path: Path) -> None:
     closed = datasets(tmp_path, ("members",))
-    assert closed.listed() == {"approvesHere": False, "items": [{"name": "heart", "requests": 1}]}
+    assert closed.listed() == {"approvesHere": False, "items": [{"name": "heart", "requests": 1, "reviews": 0}]}
     with pytest.raises(Forbidden, match="through its API"):
         closed.approve("heart", PROGRAM.id, by="ada", note="")
 
@@ -68,3 +69,49 @@ async def test_a_silent_chain_is_reported_and_asked_once_for_all(
     for now_s, calls in ((0, 1), (cluster.KEPT_S - 1, 1), (cluster.KEPT_S, 2)):
         clock.now_s.return_value = now_s
         assert ((await overview.report())["next"], asked.call_count) == ([cluster.CHAIN_SILENT], calls)
+
+
+def test_results_stay_on_the_machine_unless_datasets_are_opened(tmp_path: Path) -> None:
+    closed = datasets(tmp_path, ("members",))
+    hold(DatasetFiles(tmp_path, None), "r1", {"results/a": b"rows"})
+    assert closed.listed()["items"] == [{"name": "heart", "requests": 1, "reviews": 1}]
+    with pytest.raises(Forbidden, match="through its API"):
+        closed.result_file("heart", "r1", "results/a", may=bool)
+    with pytest.raises(Forbidden, match="through its API"):
+        closed.review("heart", "r1", release=["results/a"], refusal="", by="ada", note="", may=bool)
+
+
+def test_a_reviewer_needs_the_right_to_each_dataset_of_a_run(tmp_path: Path) -> None:
+    opened = datasets(tmp_path)
+    hold(DatasetFiles(tmp_path, None), "r1", {"results/a": b"rows"}, ("heart", "lung"))
+    with pytest.raises(Forbidden, match="further dataset"):
+        opened.result_file("heart", "r1", "results/a", may="heart".__eq__)
+    with pytest.raises(Forbidden, match="further dataset"):
+        opened.review("heart", "r1", release=["results/a"], refusal="", by="ada", note="", may="heart".__eq__)
+
+
+async def test_only_an_operator_reads_and_releases_results(served: FakeNode, tmp_path: Path) -> None:
+    served.give(datasets=datasets(tmp_path), authenticators=(Roles(),))
+    await served.server.listen_unix(socket := tmp_path / "s")
+    hold(files := DatasetFiles(tmp_path, None), "r1", {"results/a": b"rows"})
+    path = f"{NODES.prefix}/datasets/heart/results"
+    reading = Call(method="GET", path=path, query={"run": "r1", "file": "results/a"})
+    release = Call(method="POST", path=path, body=b'{"run": "r1", "release": ["results/a"]}')
+
+    async def send(role: bytes, call: Call) -> Obj:
+        async with ApiClient(replace(unix_config(socket), token=Secret(role))) as client:
+            return await client.send(call)
+
+    cases: list[tuple[bytes, Call, type[VeilError]]] = [
+        *((role, call, Forbidden) for role in (b"view", b"admin") for call in (reading, release)),
+        (b"node-operator", replace(reading, query={"run": "r1", "file": "result.json"}), NotFound),
+        (b"node-operator", replace(release, query={"dryRun": "All"}), InvalidInput),
+        (b"node-operator", replace(release, body=b'{"run": "r1"}'), InvalidInput),
+        (b"node-operator", replace(release, body=b'{"run": "r1", "release": ["results/a"], "by": "root"}'), InvalidInput),
+    ]
+    for role, call, error in cases:
+        with pytest.raises(error):
+            await send(role, call)
+    assert (await send(b"node-operator", reading))["text"] == "rows"
+    assert (await send(b"node-operator", release))["state"] == "released"
+    assert [entry.who for entry in files.record.entries()] == ["ada"]

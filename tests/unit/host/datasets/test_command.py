@@ -3,6 +3,7 @@
 import base64
 import csv
 import json
+from hashlib import sha256
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -10,12 +11,16 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from tests.doubles.results import hold
 from veil.cli.nodes.dataset import dataset
-from veil.errors import ConfigInvalid, NotFound
+from veil.errors import ConfigInvalid, Conflict, DigestMismatch, InvalidInput, NotFound
 from veil.host.datasets.approvals import WaitingProgram
 from veil.host.datasets.judging import IMAGE_REFUSED
+from veil.host.datasets.listing import SHOWN_MAX_BYTES
 from veil.host.datasets.programs import DatasetProgram
 from veil.host.datasets.record import RecordEntry, RecordEvent
+from veil.host.datasets.result_files import ENTRIES_MAX, NAME_MAX_CHARS
+from veil.host.datasets.results import REASON_MAX_CHARS
 from veil.host.datasets.site import DatasetFiles
 
 LISTED, DIGEST = "sha256:" + "1" * 64, "sha256:" + "2" * 64
@@ -136,3 +141,62 @@ def test_the_command_is_unknown_until_the_node_has_the_template(
 ) -> None:
     (command,) = [line for line in waiting_lines(files, {}, is_of_image=is_of_image) if "Command:" in line]
     assert words in command
+
+
+def test_a_reviewer_reads_text_as_text_and_is_told_of_other_files(files: DatasetFiles) -> None:
+    contents = {"logs/main.log": b"one\r\x1b[2J\nresults/forged, 1 bytes\n", "results/plot.png": b"\x89PNG"}
+    hold(files, "r1", contents | {"results/long.txt": b"x" * (SHOWN_MAX_BYTES + 1)})
+    assert "To read:       veil dataset review heart r1" in veil(files, "list")
+    shown = veil(files, "review", "heart", "r1")
+    assert "\n  | one\\r\\x1b[2J\n  | results/forged, 1 bytes\n" in shown
+    copies = [Path(line.split()[-1]).read_bytes()[:4] for line in shown.splitlines() if "NOT SHOWN" in line]
+    assert copies == [b"\x89PNG", b"xxxx"]
+    assert "main.log" not in veil(files, "review", "heart", "r1", "results/plot.png")
+
+
+def test_the_record_has_the_reviewer_and_each_digest_but_only_released_names(
+    files: DatasetFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SUDO_USER", "ada")
+    many = {f"results/{number}".ljust(NAME_MAX_CHARS, "x"): b"%d" % number for number in range(ENTRIES_MAX)}
+    hold(files, "r1", many | {"results/ann.csv": b"kept"})
+    hold(files, "r2", {"results/bob.csv": b"refused"})
+    assert f"{ENTRIES_MAX} of {ENTRIES_MAX + 1} files released" in veil(files, "review", "heart", "r1", "--release", *many)
+    veil(files, "review", "heart", "r2", "--refuse", "it has names")
+    record = veil(files, "record")
+    assert all(f"{name} sha256:{sha256(content).hexdigest()}" in record for name, content in many.items())
+    assert f"Files: sha256:{sha256(b'refused').hexdigest()}. Reason: it has names" in record
+    assert {(entry.who, entry.run) for entry in files.record.entries()} == {("ada", "r1"), ("ada", "r2")}
+    assert ("ann.csv" in record, "bob.csv" in record, "Decided by:  ada" in record) == (False, False, True)
+    with pytest.raises(Conflict, match="released already"):
+        veil(files, "review", "heart", "r1", "--release", "results/ann.csv")
+
+
+@pytest.mark.parametrize(
+    ("words", "error"),
+    [
+        (("heart", "r1", "--release"), ConfigInvalid),
+        (("heart", "r1", "--release", "results/a", "--refuse", "no"), ConfigInvalid),
+        (("heart", "r1", "results/a", "--note", "forgot --release"), ConfigInvalid),
+        (("heart", "r1", "--refuse", " "), InvalidInput),
+        (("heart", "r1", "--refuse", "x" * (REASON_MAX_CHARS + 1)), InvalidInput),
+        (("heart", "r1", "--release", "results/a", "../result.json"), NotFound),
+        (("lung", "r1", "--release", "results/a"), NotFound),
+        (("heart", "r1", "--release", "results/changed"), DigestMismatch),
+    ],
+)
+def test_a_wrong_decision_changes_nothing(files: DatasetFiles, words: tuple[str, ...], error: type[Exception]) -> None:
+    hold(files, "r1", {"results/a": b"a", "results/changed": b"b"})
+    instance, before = files.results.find("heart", "r1")
+    files.results.path(instance, before.files[1]).write_bytes(b"c")
+    with pytest.raises(error):
+        veil(files, "review", *words)
+    assert (files.results.of(instance), list(files.record.entries())) == (before, [])
+
+
+def test_nothing_is_released_that_the_record_lacks(files: DatasetFiles) -> None:
+    hold(files, "r1", {"results/a": b"a"})
+    (files.folder / "record.jsonl").mkdir(parents=True)
+    with pytest.raises(ConfigInvalid):
+        veil(files, "review", "heart", "r1", "--release", "results/a")
+    assert files.results.find("heart", "r1")[1].state == "waiting"

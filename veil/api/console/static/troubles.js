@@ -44,8 +44,9 @@ export const ofUnready = (objects, called, screen, words) => objects.flatMap((on
   return status === "False" ? [{ who, to: screen && to, what: `${called} ${one.metadata.name}: ${plain(reason).toLowerCase()}`, detail: message, todo: words[reason]?.todo }] : [];
 });
 
-export const ofDatasets = (datasets) => datasets.filter(({ requests }) => requests)
-  .map(({ name, requests }) => ({ who: "this node's operator", what: `Dataset ${name} has ${counted(requests, "program")} to decide on`, to: ["datasets"] }));
+export const ofDatasets = (datasets) => datasets
+  .flatMap(({ name, requests, reviews }) => [requests && `Dataset ${name} has ${counted(requests, "program")} to decide on`, reviews && `Dataset ${name} has the results of ${counted(reviews, "run")} to review`])
+  .filter(Boolean).map((what) => ({ who: "this node's operator", what, to: ["datasets"] }));
 
 export const ofStandstill = (nodes, words) => {
   const own = ownNode(nodes), { status, message } = own ? conditionOf(own, "BlocksCome") : {};
