@@ -1,8 +1,8 @@
 """Implements `veil why`, which explains why a replica does not run or a workload is not complete, and what to do.
 
 It reads what the node's API shows anyway (conditions and reasons) and adds each reason's class and meaning. It uses no capacity
-or demand: a status has none, and the command asks for nothing else. Instances that wait for the same reason are reported
-together.
+or demand: a status has none, and the command asks besides only how far a site's review is. Instances that wait for the same
+reason are reported together.
 """
 
 from collections.abc import Iterator, Sequence
@@ -26,6 +26,12 @@ if TYPE_CHECKING:
 
 NAMED_MAX = 5
 """How many instances the text of one diagnosis names; `-o json` names all."""
+
+SITES_ASKED_MAX = 64
+"""For how many ended instances of a workload with a dataset the command asks their sites about a review."""
+
+RESULTS = "Results"
+"""Stands where other diagnoses have their condition, and begins the reasons of a review."""
 
 MEND_FIRST = "Further replicas wait for those that do not run. Mend these, or go back with `veil rollout undo`."
 
@@ -127,7 +133,8 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := instance_called(client, name, namespace)):
-        return _of_departed(client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}) or of_instance(instance)
+        owner = client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}
+        return _of_departed(owner) or [*of_instance(instance), *_of_results(client, owner, [instance], namespace)]
     workload = client.find(WORKLOADS, name, namespace) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None and target == "keys":
         return [of_keys(client.list(NODES)["items"])]
@@ -135,7 +142,31 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
         kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
         raise ObjectMissing(client, name, namespace, *kinds)
     instances = client.list(INSTANCES, namespace, labels=f"veil.dev/workload={name}")["items"]
-    return of_workload(workload, instances)
+    return [*of_workload(workload, instances), *_of_results(client, workload, instances, namespace)]
+
+
+def _of_results(client: "BlockingClient", workload: Obj, instances: list[Obj], namespace: str) -> Iterator[Diagnosis]:
+    """Yields how far the review of each ended instance is. No status has that, so it asks the sites of a workload's datasets."""
+    from veil.errors import VeilError
+    from veil.model.manifest.datasets import datasets_of
+
+    if not datasets_of((workload.get("spec") or {}).get("template") or {}):
+        return
+    from veil.base.output.printable import printable
+    from veil.cli.released_results import ask_site
+    from veil.host.datasets.results import ResultState
+
+    ended = [instance for instance in instances if (instance.get("status") or {}).get("phase") in ("Succeeded", "Failed")]
+    for instance in ended[:SITES_ASKED_MAX]:
+        name = instance["metadata"]["name"]
+        try:
+            notice, _ = ask_site(client, name, namespace, with_files=False)
+        except VeilError:  # the site reviews nothing or is away, or the user may not read logs
+            continue
+        if notice.state is not ResultState.RUNNING:
+            site = printable(f"the reviewer of run {notice.run} is at {instance['status'].get('node')}: {notice.contact}")
+            reason = f"{RESULTS}{notice.state.title()}"
+            yield Diagnosis("Instance", (name,), RESULTS, reason, printable(notice.reason), "", (site,))
 
 
 def of_instance(instance: Obj) -> list[Diagnosis]:
@@ -265,6 +296,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     from veil.client.kinds import NODES
     from veil.model.wire.site_rules import refusals_in
 
+    if diagnosis.condition == RESULTS:
+        return diagnosis
     if refusals_in(diagnosis.message):
         workload = _workload_of(client, where, diagnosis)
         owner = _owner_of(client, where)

@@ -2,6 +2,7 @@
 
 import sys
 import threading
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
         {
             "follow all replicas of a workload": "veil logs hello -f",
             "see the last lines before an instance crashed": "veil logs hello-1-0 --previous --tail 20",
+            "fetch what the sites of a study have released": "veil logs job/census --results out",
         }
     )
 )
@@ -39,6 +41,12 @@ if TYPE_CHECKING:
     default=None,
     help="start each line with the instance's name (default: for KIND/NAME or -l with several)",
 )
+@click.option(
+    "--results",
+    metavar="FOLDER",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="write the files that a dataset's site has released into FOLDER/INSTANCE",
+)
 @selector_option
 @namespace_option
 @click.pass_obj
@@ -52,6 +60,7 @@ def logs(
     previous: bool,
     container: str,
     prefix: bool | None,
+    results: Path | None,
     selector: str,
     namespace: str,
 ) -> None:
@@ -69,10 +78,15 @@ def logs(
 
     if bool(target) == bool(selector):
         raise ConfigInvalid("name an instance or a workload, or select some by -l", hint="`veil logs workload/hello`")
+    if results and (follow or tail is not None or since or timestamps or previous or container):
+        raise ConfigInvalid("--results fetches whole files", hint="leave out the options that choose a part of a log")
     where = connection.namespace(namespace)
     since_s = max(1, round(parse_duration(since))) if since else None
     with connection.client() as client:
         names = _instances(client, target, where) if target else _selected(client, selector, where)
+        if results:
+            _fetch_all(client, names, where, results)
+            return
     printer = _Printer(
         connection,
         where,
@@ -100,6 +114,22 @@ def logs(
         raise printer.errors[0]
     for error in printer.errors:
         print_error(error)
+
+
+def _fetch_all(client: "BlockingClient", names: list[str], where: str, folder: Path) -> None:
+    """Fetches what each site has released. It fails if one instance lacks its results, so that no script takes a part for all."""
+    from veil.cli.released_results import fetch_results
+
+    errors = []
+    for name in names:
+        try:
+            click.echo("\n".join(map(str, fetch_results(client, name, where, folder))))
+        except VeilError as error:
+            errors.append(error)
+    for earlier in errors[:-1]:
+        print_error(earlier)
+    if errors:
+        raise errors[-1]
 
 
 def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:

@@ -30,6 +30,21 @@ DATASETS: dict[str, tuple[Cause, str, str]] = {
         "It mounts a dataset that this site cannot mount now, or whose rules its node cannot enforce.",
         "Ask the site's operator to run `veil dataset list` on the node.",
     ),
+    "ResultsWaiting": (
+        Cause.LEAVE_NEEDED,
+        "It has ended, and its log and files stay at the dataset's site until a reviewer there releases them.",
+        "Ask the site's reviewer, and keep the workload: deleting or restarting it discards its results.",
+    ),
+    "ResultsRefused": (
+        Cause.DECLINED,
+        "The site's reviewer has read its results, and releases none of them.",
+        "Change the program as the reviewer's reason asks, and run it again.",
+    ),
+    "ResultsReleased": (
+        Cause.WELL,
+        "The site's reviewer has released some or all of its results.",
+        "Fetch them with `veil logs NAME --results FOLDER`, before you delete the workload.",
+    ),
     "RulesPending": (
         Cause.IN_PROGRESS,
         "A node is still checking the workload against its operator's rules, for example by fetching an image's signature.",
