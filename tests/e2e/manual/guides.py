@@ -19,6 +19,8 @@ GUIDES = {
     "how-to/count-what-you-lend.md": "veil --kubeconfig ~/.veil/dev/nodes/lab/kubeconfig delete -f simulation.yaml",
     "how-to/offer-a-dataset.md": """veil --kubeconfig ~/.veil/dev/nodes/lab/kubeconfig delete -f census.yaml
         rm $VEIL_DIR/datasets.yaml""",
+    "how-to/review-results.md": """veil --kubeconfig ~/.veil/dev/nodes/lab/kubeconfig delete -f ages.yaml
+        rm $VEIL_DIR/datasets.yaml""",
     "how-to/lend-a-share.md": "veil lend cpu=50%,memory=50% --to all --data all --quota city:unlimited --longest-stay unlimited",
     "how-to/give-roles.md": "veil delete -f lister.yaml",
     "how-to/sign-in.md": "veil token revoke $(veil token list | grep -o '^dashboard[^ ]*')",
