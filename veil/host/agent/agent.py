@@ -166,6 +166,7 @@ class Agent:
             executor=self._executor,
             restart_requests=restart_requests,
             evictions=self._evictions,
+            kept_logs=self.kept_logs,
             plans=self._plans,
             prober=self._prober,
         )

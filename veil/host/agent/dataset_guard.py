@@ -122,7 +122,7 @@ class DatasetGuard:
             ).strip(),
         )
         run = OpenRun(entry=entry, signers=signers, finished_s=container.finished_s)
-        use = DatasetUse(datasets=plan.datasets, granted=_granted(request))
+        use = DatasetUse(datasets=plan.datasets, template_digest=plan.template_digest, granted=_granted(request))
         if not self.is_reviewed(key, plan.datasets):
             await self.runs.begin(key.text, use, container.id, run)
             return

@@ -39,6 +39,8 @@ class DatasetUse(msgspec.Struct, frozen=True, kw_only=True):
     """Records which datasets one Instance has, what it was granted, and its open runs."""
 
     datasets: tuple[str, ...]
+    template_digest: str = ""
+    """Identifies the only template that may have what the Instance has left. Empty in a file of 0.9.0, or a damaged one."""
     granted: frozenset[str] = frozenset()
     """What its containers may have open: folders and connections. The node stops them when it takes one of these back."""
     runs: dict[str, OpenRun] = {}
@@ -105,10 +107,10 @@ class DatasetRuns:
     async def forget(self, instance: str, *, has_log: bool = False) -> None:
         """Forgets an Instance of which no container is left, once its ends are recorded. Raises OSError.
 
-        A finished task ``has_log``. If that is held, it stays closed, and the results stay for as long as it does.
+        A finished task ``has_log``. Its file and its results stay for as long as that log does.
         """
         await self.see(instance, (), why="its workload was deleted, changed or moved")
-        if instance in self.uses and not self.uses[instance].runs and not (has_log and self.is_held(instance)):
+        if instance in self.uses and not self.uses[instance].runs and not has_log:
             await asyncio.to_thread(self._results.discard, instance)
             (self._folder / f"{instance}.json").unlink(missing_ok=True)
             del self.uses[instance]

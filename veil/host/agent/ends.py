@@ -4,6 +4,8 @@ from collections.abc import Collection
 from dataclasses import replace
 from ipaddress import IPv4Address
 
+from msgspec import structs
+
 from veil.host.agent.backoff import History
 from veil.host.agent.decisions import Observation, final, is_running
 from veil.host.agent.logs import last_words
@@ -80,6 +82,11 @@ def container_reports(
         )
 
     return tuple(map(report, plan.everything))
+
+
+def without_last_words(report: ContainerReport) -> ContainerReport:
+    """Returns the report without the text that the container has left."""
+    return structs.replace(report, last_end=report.last_end and structs.replace(report.last_end, last_words=b""))
 
 
 def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes:

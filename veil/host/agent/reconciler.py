@@ -6,6 +6,7 @@ Each method acts on the present state. So it may be called again at any time, al
 import asyncio
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 
 from msgspec import structs
@@ -18,11 +19,12 @@ from veil.host.agent.assignments import Assignments, Plans
 from veil.host.agent.dataset_guard import DatasetGuard
 from veil.host.agent.dataset_results import freeze_results
 from veil.host.agent.decisions import Decision, Observation, decide, has_ended, is_running, may_try_again
-from veil.host.agent.ends import as_completed, as_remembered, container_reports, last_end
+from veil.host.agent.ends import as_completed, as_remembered, container_reports, last_end, without_last_words
 from veil.host.agent.ephemeral import EphemeralContainers
 from veil.host.agent.executor import AgentParts, Executor
+from veil.host.agent.logs.kept import KeptLogs
 from veil.host.agent.machine.evictions import GRACE_S, Eviction, Evictions
-from veil.host.agent.plan.keys import DesiredInstance, is_added
+from veil.host.agent.plan.keys import DesiredInstance, is_added, template_digest
 from veil.host.agent.plan.probes import ContainerHealth
 from veil.host.agent.plan.references import MISSING
 from veil.host.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan
@@ -76,6 +78,7 @@ class InstanceReconciler:
         executor: Executor,
         restart_requests: RestartRequests,
         evictions: Evictions,
+        kept_logs: KeptLogs,
         plans: Plans,
         prober: ContainerProber,
     ) -> None:
@@ -93,12 +96,17 @@ class InstanceReconciler:
         self._executor = executor
         self._restart_requests = restart_requests
         self._evictions = evictions
+        self._kept_logs = kept_logs
+        self._cleared_for: dict[ReplicaKey, str] = {}
+        """The digest of the template with a dataset for which each key was cleared. From its first start on, a file has it."""
         self._plans = plans
         self._prober = prober
         self.ephemeral = EphemeralContainers(parts, assignments, plans, executor)
         self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
+        if self._datasets is not None and not await self._take_key(self._datasets, desired):
+            return None
         if desired.spec.get(MISSING):
             status = object_missing(self._clock.now_s())
             self._assignments.publish(desired.key, status if desired.stop_s is None else structs.replace(status, phase="Failed"))
@@ -112,7 +120,7 @@ class InstanceReconciler:
             return None
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
-            plan = self._datasets.limited(plan)
+            plan = replace(self._datasets.limited(plan), template_digest=template_digest(desired))
             await self._enforce_dataset_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
@@ -139,6 +147,53 @@ class InstanceReconciler:
             if not await self._executor.carry_out(desired.key, plan, decision):
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
+
+    async def _take_key(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
+        """Removes what another template has left under the key, if either has a dataset. False if it has to wait. Raises OSError.
+
+        Containers, volumes and logs belong to a key, and a home node chooses the keys of tasks. So a template could read what a
+        program has taken from a dataset, or leave files for an approved program.
+        """
+        key = desired.key
+        use = datasets.runs.uses.get(key.text)
+        names = self._datasets_of(desired)
+        if use is None and not names and not self._kept_logs.of(key).datasets:
+            self._cleared_for.pop(key, None)
+            return True
+        digest = template_digest(desired)
+        if use is not None and not use.template_digest and use.datasets == names:  # a release without digests has started it
+            with suppress(OSError):  # the next look tries again
+                await datasets.runs.keep(key.text, structs.replace(use, template_digest=digest))
+            return True
+        if digest == (self._cleared_for.get(key) if use is None else use.template_digest):
+            return True
+        self._cleared_for.pop(key, None)
+        await self._clear(key)
+        if key.text in datasets.runs.uses:  # the end of a run is not on record yet
+            return False
+        if names:
+            self._cleared_for[key] = digest
+        return True
+
+    def _datasets_of(self, desired: DesiredInstance) -> tuple[str, ...]:
+        try:
+            return self._plans.of(desired).datasets
+        except InvalidInput:
+            return ()
+
+    async def _clear(self, key: ReplicaKey) -> None:
+        """Removes all that is under a key, at once. It publishes nothing, because a status would count for the next template."""
+        if not self._containers.listed:
+            await self._containers.learn()
+        self._prober.forget(key)
+        self._troubles.forget(key)
+        self._evictions.forget(key)
+        self._restarts.forget(key.text)
+        await self._containers.remove_all(key, await self._containers.of(key), grace_s=0)
+        self._kept_logs.remove(key)
+        await self.remove_files(key.text, key.namespace_id)
+        self._assignments.forget(key)
+        self.ephemeral.forget(key)
 
     async def _refresh_files(self, key: ReplicaKey, plan: InstancePlan) -> None:
         try:
@@ -311,13 +366,15 @@ class InstanceReconciler:
             cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
+        address = self._networks.address_of(key.text) if self._networks is not None else ""
+        reports = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
         if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
+            reports = tuple(map(without_last_words, reports))
             cause = cause if cause == OUT_OF_MEMORY else ""  # a runtime's error can quote a path that the program has made
             if status.phase in ("Succeeded", "Failed") and not any(map(is_running, actual)):
                 # This comes before the status, on which a task's volumes are removed.
                 await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
-        address = self._networks.address_of(key.text) if self._networks is not None else ""
-        self._assignments.containers[key] = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
+        self._assignments.containers[key] = reports
         self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)
 
@@ -327,6 +384,7 @@ class InstanceReconciler:
         Its restarts go too, so it starts afresh if it comes back.
         """
         self._plans.forget(key)
+        self._cleared_for.pop(key, None)
         self._images.forget(key)
         self._troubles.forget(key)
         actual = await self._containers.of(key)

@@ -281,7 +281,9 @@ class Slots:
         used = self.busy
         hurried = {key for key, present in self._present.items() if present.slot in self._grace.at_once}
         grace = Grace(most_s=self._grace.most_s, at_once=self._grace.at_once | hurried)
-        self._agent.set_desired(tasks | self._others, (self._ended - used) | (self._present.keys() - tasks.keys()), grace=grace)
+        # A workload waits while a task has its key: it would get the task's volumes and log, and the task its statuses.
+        others = {key: other for key, other in self._others.items() if key not in self.records and key not in self._present}
+        self._agent.set_desired(tasks | others, (self._ended - used) | (self._present.keys() - tasks.keys()), grace=grace)
         self._report_slots(used)
 
     def _desired_instance(self, key: ReplicaKey) -> DesiredInstance | None:

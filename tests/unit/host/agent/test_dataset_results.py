@@ -210,3 +210,10 @@ async def test_no_approval_opens_a_volume_that_outlives_the_run(hospital: Hospit
     host.want(hospital.study({"volumeMounts": [DATA, {"name": "kept", "mountPath": "/tmp/kept"}]}))
     assert "cannot mount claims" in await hospital.refusal()
     assert not hospital.files.waiting.of("heart")
+
+
+async def test_a_reviewed_instance_has_no_last_words(hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.host.agent.ends._last_words", lambda *arguments: MARKER.encode())
+    await start(hospital)
+    await finish(hospital)
+    assert await leaks(host) == []

@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+import msgspec
+
 from veil.base.types import Generation, ObjectId, ReplicaKey
 from veil.host.agent.volumes.directories import ClaimDirectory
 from veil.model.wire.aliases import Aliases, public_name_in
@@ -95,6 +97,16 @@ class GpuRequest(NamedTuple):
     wish: GpuWish
     gpu_count: int
     guest: bool
+
+
+def template_digest(desired: DesiredInstance) -> str:
+    """Returns what tells two templates under one key apart. A changed ConfigMap or Secret leaves it the same."""
+    template = dict(desired.sealed_spec or desired.spec)
+    try:
+        data = msgspec.msgpack.encode(template, order="sorted")  # another release may build it in another order
+    except TypeError:  # only its author's node has validated it, so its keys can be of any type
+        data = msgspec.msgpack.encode(template)
+    return hashlib.sha256(data).hexdigest()
 
 
 def container_id(key: ReplicaKey, container: str) -> str:

@@ -123,6 +123,8 @@ class InstancePlan:
     """The runtime class that it asks for and that this node does not offer."""
     datasets: tuple[str, ...] = ()
     """The names of the datasets among its volumes."""
+    template_digest: str = ""
+    """Identifies the template, where the Instance has a dataset."""
     of_the_machine: tuple[str, ...] = ()
     """The template's fields by which it would get around the firewall."""
     template: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
