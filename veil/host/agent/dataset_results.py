@@ -20,15 +20,15 @@ LOG_HELD_MAX_BYTES = 1 << 20
 """How much of each container's log is frozen: its end."""
 
 
-async def freeze_results(datasets: DatasetGuard, logs: Logs, key: ReplicaKey, plan: InstancePlan, now_s: float) -> None:
-    """Freezes, once, what an Instance has left that has ended for good. After a failure the next look tries again."""
+async def freeze_results(datasets: DatasetGuard, logs: Logs, key: ReplicaKey, plan: InstancePlan, now_s: float) -> bool:
+    """Freezes, once, what an Instance has left that has ended for good. Returns False if the next look has to try again."""
     use = datasets.runs.uses.get(key.text)
     if use is None or use.held is None or not use.held.run:
-        return
+        return True
     folders = [volume.source for volume in plan.volumes if volume.name == RESULTS and volume.kind is VolumeKind.EMPTY_DIR]
     try:
         if await asyncio.to_thread(datasets.results.of, key.text) is not None:
-            return
+            return True
         texts = {}
         left_out = []
         for planned in plan.everything:
@@ -41,6 +41,8 @@ async def freeze_results(datasets: DatasetGuard, logs: Logs, key: ReplicaKey, pl
         await asyncio.to_thread(datasets.results.freeze, key.text, result, texts.items(), next(iter(folders), None))
     except OSError as error:  # its file name could be the program's
         log.warning("%s: its results cannot be frozen: %s", key.text, error.strerror)
+        return False
+    return True
 
 
 async def _end_of_log(logs: Logs, key: ReplicaKey, container: str) -> bytes:

@@ -37,6 +37,7 @@ from veil.host.agent.status import (
     instance_status,
     invalid_template,
     object_missing,
+    saving_results,
     terminating,
     waiting_for_claim,
     waiting_for_coordinator,
@@ -371,9 +372,11 @@ class InstanceReconciler:
         if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
             reports = tuple(map(without_last_words, reports))
             cause = cause if cause == OUT_OF_MEMORY else ""  # a runtime's error can quote a path that the program has made
-            if status.phase in ("Succeeded", "Failed") and not any(map(is_running, actual)):
-                # This comes before the status, on which a task's volumes are removed.
-                await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
+            if status.phase in ("Succeeded", "Failed"):
+                is_stopping = any(map(is_running, actual))
+                is_frozen = not is_stopping and await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
+                if not is_frozen and self._assignments.goes_on(key):  # on a final status, a task's volumes are removed
+                    status = saving_results(status)
         self._assignments.containers[key] = reports
         self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)

@@ -340,3 +340,9 @@ def _waiting(facts: _ContainerFacts, pulling: Collection[str], now_s: float) -> 
             return CRASH_LOOP, f"{facts.end}; each restart waits longer", facts.cause_of_end
         return RESTARTING, f"{facts.end} and is being restarted", facts.cause_of_end
     return CONTAINER_CREATING, f"{facts.name} is being created", ""
+
+
+def saving_results(final_status: InstanceStatus) -> InstanceStatus:
+    """Returns the status of an Instance that ends, until its site has a copy of its results."""
+    message = "its node has yet to save its results for the site's review"
+    return msgspec.structs.replace(final_status, phase="Running", reason="", message=message, exit_code=0, ready=False)

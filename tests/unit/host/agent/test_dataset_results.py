@@ -1,5 +1,6 @@
 """An agent holds what a run on a reviewed dataset has left, and gives its owner only what a reviewer has released."""
 
+import errno
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -217,3 +218,20 @@ async def test_a_reviewed_instance_has_no_last_words(hospital: Hospital, host: H
     await start(hospital)
     await finish(hospital)
     assert await leaks(host) == []
+
+
+async def test_a_run_ends_only_once_its_results_are_frozen(
+    hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def full_disk(*arguments: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    await start(hospital)
+    with monkeypatch.context() as patch:
+        patch.setattr(hospital.files.results, "freeze", full_disk)
+        host.machine.finish(host.id(), 0)
+        await host.until(lambda: "save its results" in host.status().message, 60)
+    assert "Succeeded" not in [status.phase for _, status in host.heard]
+    await host.until(lambda: host.status().phase == "Succeeded", 2 * RESYNC_S)
+    (result,) = hospital.files.results.on("heart").values()
+    assert (len(result.files), host.count("start")) == (3, 1)
