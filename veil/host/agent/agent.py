@@ -235,6 +235,8 @@ class Agent:
         for key in [key for key, plan in self._plans.current().items() if plan.datasets]:
             self._troubles.forget(key)
             self._queue.add(key)
+        if self._logs.spared:
+            self._queue.add(None)  # only the sweep looks at finished tasks
 
     @property
     def disk_within_requests_bytes(self) -> int:

@@ -5,6 +5,7 @@ before it accepted (:mod:`veil.host.datasets.admission`) counts for nothing here
 """
 
 import asyncio
+import logging
 import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -31,6 +32,8 @@ from veil.host.runtime.ports import Container, ContainerState
 from veil.host.services.state import SiteLimit
 from veil.model.manifest.datasets import datasets_of
 from veil.secrecy.access.log import REPEATED_S
+
+log = logging.getLogger(__name__)
 
 _HELD_OPEN = (Permission.EXEC, Permission.PORT_FORWARD, Permission.INCOMING)
 """A connection that is opened under one of these permissions outlasts the permission, unless the container ends."""
@@ -163,9 +166,22 @@ class DatasetGuard:
         return frozenset((*(use.datasets if use else ()), *(datasets_of(desired.spec) if desired else ())))
 
     def is_reviewed(self, key: ReplicaKey, datasets: Iterable[str]) -> bool:
-        """True if the Instance's output leaves only after a review: by the present rules, or by those of one of its starts."""
-        all_terms = filter(None, map(self._site.terms.get, datasets))
-        return self.runs.is_held(key.text) or any(terms.dataset.is_reviewed for terms in all_terms)
+        """True if the Instance's output leaves only after a review: by the present rules, or by any since its first start."""
+        return self.runs.is_held(key.text) or self._has_review_rule(datasets)
+
+    def _has_review_rule(self, datasets: Iterable[str]) -> bool:
+        return any(terms.dataset.is_reviewed for terms in filter(None, map(self._site.terms.get, datasets)))
+
+    async def hold_if_reviewed(self, instance: str) -> bool:
+        """Holds an Instance whose dataset has got the rule since its start. Returns False if the next look has to try again."""
+        use = self.runs.uses.get(instance)
+        try:
+            if use is not None and use.held is None and self._has_review_rule(use.datasets):
+                await self.runs.hold(instance)
+        except OSError as error:
+            log.warning("%s: the hold on its output cannot be recorded: %s", instance, error.strerror)
+            return False
+        return True
 
     def check_unreviewed(self, key: ReplicaKey, datasets: Iterable[str]) -> None:
         """Raises Forbidden if the Instance's output leaves only after a review. That binds the site's own users too."""

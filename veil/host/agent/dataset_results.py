@@ -22,6 +22,8 @@ LOG_HELD_MAX_BYTES = 1 << 20
 
 async def freeze_results(datasets: DatasetGuard, logs: Logs, key: ReplicaKey, plan: InstancePlan, now_s: float) -> bool:
     """Freezes, once, what an Instance has left that has ended for good. Returns False if the next look has to try again."""
+    if not await datasets.hold_if_reviewed(key.text):
+        return False
     use = datasets.runs.uses.get(key.text)
     if use is None or use.held is None or not use.held.run:
         return True

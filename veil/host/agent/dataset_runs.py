@@ -45,8 +45,9 @@ class DatasetUse(msgspec.Struct, frozen=True, kw_only=True):
     """What its containers may have open: folders and connections. The node stops them when it takes one of these back."""
     runs: dict[str, OpenRun] = {}
     """By the container's id."""
+    last_start: RecordEntry | None = None
     held: RecordEntry | None = None
-    """Its last start, if any start was under `results: reviewed`. Its output then stays closed, whatever the rules become."""
+    """Its last start, once it has been under `results: reviewed`. Its output then stays closed, whatever the rules become."""
 
 
 class DatasetRuns:
@@ -67,12 +68,19 @@ class DatasetRuns:
         """
         await asyncio.to_thread(self._results.discard, instance)
         await self._end(instance, {id: "It ended; the node did not see how."})
-        run = replace(run, entry=replace(run.entry, run=uuid.uuid4().hex[:12]))
+        run = replace(run, entry=replace(run.entry, run=_new_run()))
         others = self.uses[instance].runs if instance in self.uses else {}
         # The other containers may still use a grant that was withdrawn since the last look. They have to be stopped for it.
         granted = use.granted | self.uses[instance].granted if others else use.granted
-        await self.keep(instance, replace(use, granted=granted, runs={**others, id: run}, held=run.entry if holds else None))
+        use = replace(use, granted=granted, runs={**others, id: run}, last_start=run.entry, held=run.entry if holds else None)
+        await self.keep(instance, use)
         await self.note(use.datasets, run.entry)
+
+    async def hold(self, instance: str) -> None:
+        """Makes the output of an Instance that has started wait for a review. Raises OSError."""
+        use = self.uses[instance]
+        start = use.last_start or next((run.entry for run in use.runs.values()), None)  # a file of 0.9.0 has only open runs
+        await self.keep(instance, replace(use, held=start or RecordEntry(event=RecordEvent.STARTED, dataset="", run=_new_run())))
 
     def is_held(self, instance: str) -> bool:
         """True if the Instance's output leaves only after a review."""
@@ -122,6 +130,10 @@ class DatasetRuns:
                 end_entry = replace(run.entry, event=RecordEvent.ENDED, detail=words)
                 await self.note(use.datasets, end_entry, at_s if at_s > run.finished_s else 0.0)
                 await self.keep(instance, replace(use, runs={other: kept for other, kept in use.runs.items() if other != id}))
+
+
+def _new_run() -> str:
+    return uuid.uuid4().hex[:12]
 
 
 def _ending(run: OpenRun, container: Container | None, why: str) -> str:

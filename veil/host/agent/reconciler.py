@@ -122,6 +122,7 @@ class InstanceReconciler:
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
             plan = replace(self._datasets.limited(plan), template_digest=template_digest(desired))
+            await self._datasets.hold_if_reviewed(desired.key.text)
             await self._enforce_dataset_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
@@ -427,5 +428,6 @@ class InstanceReconciler:
         await asyncio.to_thread(self._evictions.remove, instance)
         if self._datasets is not None:
             await self._datasets.runs.forget(instance, has_log=instance in self._logs.spared)
+            await self._datasets.hold_if_reviewed(instance)
         if self._networks is not None:
             await self._networks.remove(instance)

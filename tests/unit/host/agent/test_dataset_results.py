@@ -1,5 +1,6 @@
 """An agent holds what a run on a reviewed dataset has left, and gives its owner only what a reviewer has released."""
 
+import asyncio
 import errno
 import json
 from collections.abc import Awaitable, Callable
@@ -235,3 +236,24 @@ async def test_a_run_ends_only_once_its_results_are_frozen(
     await host.until(lambda: host.status().phase == "Succeeded", 2 * RESYNC_S)
     (result,) = hospital.files.results.on("heart").values()
     assert (len(result.files), host.count("start")) == (3, 1)
+
+
+@pytest.mark.parametrize("state", ["running", "ended", "spared"])
+async def test_a_rule_that_comes_after_the_start_holds_the_run_for_good(hospital: Hospital, host: Host, state: str) -> None:
+    await hospital.rules(allow=["logs"])
+    await start(hospital)
+    if state != "running":
+        host.machine.finish(host.id(), 0)
+        await host.until(lambda: host.status().phase == "Succeeded", 60)
+    if state == "spared":
+        host.agent.kept_logs.keep(host.key(), KeptLog(("main",), ("heart",)))
+        host.want()
+        await host.until(lambda: not host.agent.statuses(), 60)
+    await hospital.rules(results="reviewed")
+    await asyncio.sleep(5)
+    await hospital.rules(allow=["logs"])
+    if state == "running":
+        await finish(hospital)
+    assert await leaks(host) == []
+    runs = [result.start.run for result in hospital.files.results.on("heart").values()]
+    assert runs == ([] if state == "spared" else [hospital.events("start")[0].run])
