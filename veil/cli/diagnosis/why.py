@@ -5,6 +5,7 @@ or demand: a status has none, and the command asks besides only how far a site's
 reason are reported together.
 """
 
+import time
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -29,6 +30,9 @@ NAMED_MAX = 5
 
 SITES_ASKED_MAX = 64
 """For how many ended instances of a workload with a dataset the command asks their sites about a review."""
+
+SITES_ASKED_MAX_S = 20.0
+"""After this long the command asks no further site."""
 
 RESULTS = "Results"
 """Stands where other diagnoses have their condition, and begins the reasons of a review."""
@@ -157,7 +161,10 @@ def _of_results(client: "BlockingClient", workload: Obj, instances: list[Obj], n
     from veil.host.datasets.results import ResultState
 
     ended = [instance for instance in instances if (instance.get("status") or {}).get("phase") in ("Succeeded", "Failed")]
+    deadline_s = time.monotonic() + SITES_ASKED_MAX_S
     for instance in ended[:SITES_ASKED_MAX]:
+        if time.monotonic() > deadline_s:
+            return
         name = instance["metadata"]["name"]
         try:
             notice, _ = ask_site(client, name, namespace, with_files=False)

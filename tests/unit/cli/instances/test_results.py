@@ -1,5 +1,6 @@
 """`veil logs --results` writes exactly what a site has released, whatever the site sends, and `veil why` says who has to act."""
 
+import asyncio
 import json
 from collections.abc import AsyncIterator
 from hashlib import sha256
@@ -89,3 +90,41 @@ async def test_why_says_who_has_to_act(veil: Veil, sites: list[bytes]) -> None:
     assert await reviews() == [("ResultsWaiting", "", whom), ("ResultsRefused", "it has names", whom)]
     sites[:] = [answer("released"), b"an older node's refusal\n"]
     assert await reviews() == [("ResultsReleased", "", whom)]
+
+
+@pytest.mark.parametrize(
+    ("sent", "words"),
+    [
+        (b'{"x":' + b"[" * 60_000 + b"\n", "sends no results"),
+        (answer("refused", reason="x" * released_results.NOTICE_MAX_BYTES), "sends more"),
+    ],
+    ids=["nested", "long"],
+)
+async def test_a_notice_has_bounds(veil: Veil, sites: list[bytes], tmp_path: Path, sent: bytes, words: str) -> None:
+    sites[0] = sent
+    assert words in (await veil("logs", "ages-1-0", "--results", str(tmp_path))).err
+    assert "ResultsWaiting" in (await veil("why", "ages")).out
+
+
+async def test_a_silent_site_hangs_no_command(
+    veil: Veil, served: FakeNode, sites: list[bytes], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    over = asyncio.Event()
+    asked = []
+
+    async def logs(instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
+        asked.append(instance)
+        yield b"{"
+        await over.wait()
+
+    monkeypatch.setattr(served.logs, "logs", logs)
+    monkeypatch.setattr(released_results, "NOTICE_TIMEOUT_S", 1.0)
+    monkeypatch.setattr(released_results, "FILES_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("veil.cli.diagnosis.why.SITES_ASKED_MAX_S", 0.5)
+    try:
+        async with asyncio.timeout(20):
+            await veil("why", "ages")
+            assert len(asked) == 1
+            assert "has not answered" in (await veil("logs", "ages-1-0", "--results", str(tmp_path))).err
+    finally:
+        over.set()
