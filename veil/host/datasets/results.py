@@ -174,16 +174,16 @@ def named_files(result: HeldResult, names: Collection[str]) -> tuple[ResultFile,
 
 
 def _entries(result: HeldResult, by: str, note: str) -> list[RecordEntry]:
-    """Returns the record's lines for a decision. The record is handed over, so it names only files that are released."""
-    if result.state is ResultState.RELEASED:
-        event = RecordEvent.RELEASED
-        files = [f"{file.name} sha256:{file.sha256}" for file in result.released]
-    else:
-        event = RecordEvent.REFUSED
-        files = [f"sha256:{file.sha256}" for file in result.files]
+    """Returns the record's lines for a decision.
+
+    The record is handed over, so it has nothing of a file that is not released: a digest gives a short content away.
+    """
+    event = RecordEvent.RELEASED if result.released else RecordEvent.REFUSED
+    files = [f"{file.name} sha256:{file.sha256}" for file in result.released]
     remarks = [result.reason and f"Reason: {result.reason}", note and f"Note: {note}"]
     entries = []
     for first in range(0, max(1, len(files)), _FILES_PER_LINE):
-        detail = " ".join(filter(None, [f"Files: {', '.join(files[first : first + _FILES_PER_LINE]) or 'none'}.", *remarks]))
+        listed = ", ".join(files[first : first + _FILES_PER_LINE])
+        detail = " ".join(filter(None, [listed and f"Files: {listed}.", *remarks]))
         entries += [replace(result.start, event=event, dataset=name, who=by, detail=detail) for name in result.datasets]
     return entries

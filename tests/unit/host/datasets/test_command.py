@@ -154,9 +154,7 @@ def test_a_reviewer_reads_text_as_text_and_is_told_of_other_files(files: Dataset
     assert "main.log" not in veil(files, "review", "heart", "r1", "results/plot.png")
 
 
-def test_the_record_has_the_reviewer_and_each_digest_but_only_released_names(
-    files: DatasetFiles, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_record_has_the_reviewer_and_only_released_files(files: DatasetFiles, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SUDO_USER", "ada")
     many = {f"results/{number}".ljust(NAME_MAX_CHARS, "x"): b"%d" % number for number in range(ENTRIES_MAX)}
     hold(files, "r1", many | {"results/ann.csv": b"kept"})
@@ -165,7 +163,7 @@ def test_the_record_has_the_reviewer_and_each_digest_but_only_released_names(
     veil(files, "review", "heart", "r2", "--refuse", "it has names")
     record = veil(files, "record")
     assert all(f"{name} sha256:{sha256(content).hexdigest()}" in record for name, content in many.items())
-    assert f"Files: sha256:{sha256(b'refused').hexdigest()}. Reason: it has names" in record
+    assert [entry.detail for entry in files.record.entries() if entry.run == "r2"] == ["Reason: it has names"]
     assert {(entry.who, entry.run) for entry in files.record.entries()} == {("ada", "r1"), ("ada", "r2")}
     assert ("ann.csv" in record, "bob.csv" in record, "Decided by:  ada" in record) == (False, False, True)
     with pytest.raises(Conflict, match="released already"):
