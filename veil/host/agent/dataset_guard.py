@@ -39,7 +39,10 @@ _HELD_OPEN = (Permission.EXEC, Permission.PORT_FORWARD, Permission.INCOMING)
 """A connection that is opened under one of these permissions outlasts the permission, unless the container ends."""
 
 HELD_MAX = 64
-"""How many Instances may have their results held for one dataset. A further one waits until one of them is deleted."""
+"""How many Instances of one owner may have their results held for one dataset. A further one waits until one is deleted."""
+
+HELD_IN_ALL_MAX = 256
+"""The same for all owners together. It bounds the disk that a dataset's frozen copies take."""
 
 _LASTING = (VolumeKind.CLAIM, VolumeKind.HOST_PATH, VolumeKind.NFS)
 """Another program could read results in such a volume."""
@@ -130,11 +133,20 @@ class DatasetGuard:
             await self.runs.begin(key.text, use, container.id, run)
             return
         async with self._holding:  # starts at the same time must not share the last place
-            others = [other for instance, other in self.runs.uses.items() if other.held and instance != key.text]
             for terms in request.terms:
-                if sum(terms.dataset.name in other.datasets for other in others) >= HELD_MAX:
-                    raise _refusal(terms, f"this site holds the results of HELD_MAX={HELD_MAX} runs: delete finished workloads")
+                self._check_places(key, terms)
             await self.runs.begin(key.text, use, container.id, run, holds=True)
+
+    def _check_places(self, key: ReplicaKey, terms: DatasetTerms) -> None:
+        """Raises Forbidden if the site holds as many results on the dataset as it may, of the Instance's owner or of all."""
+        if self.runs.is_held(key.text):
+            return
+        owners = {*self._cluster.owners(key.object_id)}
+        starts = [use.held for use in self.runs.uses.values() if use.held and terms.dataset.name in use.datasets]
+        if sum(not owners.isdisjoint(start.who.split(", ")) for start in starts) >= HELD_MAX:
+            raise _refusal(terms, f"this site holds the results of HELD_MAX={HELD_MAX} of your runs: delete finished workloads")
+        if len(starts) >= HELD_IN_ALL_MAX:
+            raise _refusal(terms, f"this site holds the results of HELD_IN_ALL_MAX={HELD_IN_ALL_MAX} runs")
 
     async def withdrawn(self, key: ReplicaKey, plan: InstancePlan, actual: Iterable[Container]) -> str:
         """Returns why the Instance's running containers have to stop; empty if they may go on. Raises OSError."""

@@ -135,9 +135,9 @@ class HeldResults:
     def decide(
         self, dataset: str, run: str, *, release: Collection[str], refusal: str, by: str, at_s: float, note: str = ""
     ) -> HeldResult:
-        """Releases the files with these names, or refuses all. The decision is final, and is recorded before it takes effect.
+        """Releases the files with these names, or refuses all and deletes their copies.
 
-        Raises InvalidInput, NotFound, Conflict, DigestMismatch.
+        The decision is final, and is recorded before it takes effect. Raises InvalidInput, NotFound, Conflict, DigestMismatch.
         """
         if bool(release) == bool(refusal.strip()):
             raise InvalidInput("either name the files to release, or give a reason to refuse")
@@ -152,9 +152,13 @@ class HeldResults:
                 self.content(instance, file)
             state = ResultState.RELEASED if released else ResultState.REFUSED
             decided = replace(result, state=state, released=released, reason=refusal)
+            if not released:
+                decided = replace(decided, files=(), left_out=())
             for entry in _entries(decided, by, note):
                 self._record.add(entry, at_s)
             self._write(instance, decided)
+            for file in () if released else result.files:
+                self.path(instance, file).unlink(missing_ok=True)
             return decided
 
     def _keep(self, instance: str, name: str, content: bytes) -> ResultFile:

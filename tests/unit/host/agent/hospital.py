@@ -47,7 +47,13 @@ class Hospital:
         self.site = DatasetSite(self.files, host.clock)
         self.signatures = Signatures()
         self.obstacle = ""
-        facts = WorkloadFacts(owners=lambda workload: {OWNER}, called=lambda workload: "shop/w1", is_own=lambda workload: False)
+        self.owners: dict[bytes, str] = {}
+        """The workloads of other owners than OWNER."""
+        facts = WorkloadFacts(
+            owners=lambda workload: {self.owners.get(workload, OWNER)},
+            called=lambda workload: "shop/w1",
+            is_own=lambda workload: False,
+        )
         images = DatasetImages(host.runtime, cast(SignatureVerifier, self.signatures))
         self.admission = DatasetAdmission(self.site, facts, images, host.clock, lambda dataset: self.obstacle)
         host.machine.images |= {"app:1": GOOD, "other:1": OTHER}

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.host.agent.hospital import DATA, VOLUMES, Hospital
+from tests.unit.host.agent.hospital import DATA, OWNER, VOLUMES, Hospital
 from tests.unit.host.agent.host import Host
 from veil.base.types import LogOptions
 from veil.errors import ContainerFailed, DigestMismatch, Forbidden, NotFound, VeilError
@@ -257,3 +257,26 @@ async def test_a_rule_that_comes_after_the_start_holds_the_run_for_good(hospital
     assert await leaks(host) == []
     runs = [result.start.run for result in hospital.files.results.on("heart").values()]
     assert runs == ([] if state == "spared" else [hospital.events("start")[0].run])
+
+
+async def test_each_owner_has_places_of_its_own_within_a_bound_for_all(
+    hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(dataset_guard, "HELD_MAX", 1)
+    monkeypatch.setattr(dataset_guard, "HELD_IN_ALL_MAX", 2)
+    hospital.owners = {host.key(number).object_id: "0x" + str(number) * 40 for number in (2, 3)}
+    await hospital.rules(results="reviewed", owners=[OWNER, *hospital.owners.values()])
+    studies = [replace(hospital.study(CONTAINER, **TEMPLATE), key=host.key(number)) for number in (1, 2, 3)]
+    host.want(*studies[:2])
+    await host.until(lambda: len(host.running()) == 2, 60)
+    host.want(*studies)
+    await host.until(lambda: "HELD_IN_ALL_MAX=2" in host.status(3).message, 60)
+
+
+async def test_a_refusal_deletes_the_copies_for_good(hospital: Hospital, host: Host) -> None:
+    await start(hospital)
+    result = await finish(hospital)
+    decide(hospital, result, refusal="it has names")
+    await asyncio.sleep(2 * RESYNC_S)
+    (left,) = hospital.files.results.path(host.key().text, result.files[0]).parent.iterdir()
+    assert (MARKER in left.read_text(), await fetched(host)) == (False, ("refused", [], b""))
