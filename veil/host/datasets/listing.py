@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from veil.base.output.printable import printable
+from veil.base.output.printable import visible
 from veil.base.types import rfc3339
 from veil.host.datasets.approvals import Approval, WaitingProgram
 from veil.host.datasets.judging import DatasetTerms
@@ -108,7 +108,7 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
             lines += _fields({"To approve": f"veil dataset approve {shown['name']} --request {entry['id']}"}, "    ")
     for entry in shown["results"]:
         lines += ["", *_result_lines(shown["name"], entry)]
-    return [printable(line) for line in lines]
+    return [visible(line) for line in lines]
 
 
 def _result_lines(dataset: str, entry: Mapping[str, Any]) -> Iterator[str]:
@@ -130,7 +130,7 @@ def file_lines(shown: Mapping[str, Any]) -> list[str]:
         lines.append(f"  NOT SHOWN: it is no text, or too long. Open a copy of {shown['path']}")
     elif shown["text"]:
         lines += [f"  | {line.expandtabs()}" for line in shown["text"].removesuffix("\n").split("\n")]
-    return [printable(line) for line in lines]
+    return [visible(line) for line in lines]
 
 
 def _program_lines(entry: Mapping[str, Any]) -> Iterator[str]:

@@ -160,6 +160,7 @@ test("a stuck rollout and failing backups need a person; another organisation's 
   assert.deepEqual(ofNodes([having("own", ["Registered", "True"], ["Eligible", "False", "Cordoned"])], {}), []);
 });
 
+test("a reviewer sees the characters that show as nothing", () => assert.equal(visibly("6 0\ufe0f\u{e0165}\u3164\u2009"), "6 0\\u{fe0f}\\u{e0165}\\u{3164}\\u{2009}"));
 test("an approver sees the characters that would reorder a command", () => assert.equal(visibly("é\u202e\n"), "é\\u{202e}\\u{a}"));
 
 test("a crash loop is one row of events, and a single restart keeps its own", () => {

@@ -198,3 +198,8 @@ def test_nothing_is_released_that_the_record_lacks(files: DatasetFiles) -> None:
     with pytest.raises(ConfigInvalid):
         veil(files, "review", "heart", "r1", "--release", "results/a")
     assert files.results.find("heart", "r1")[1].state == "waiting"
+
+
+def test_a_reviewer_sees_the_characters_that_show_as_nothing(files: DatasetFiles) -> None:
+    hold(files, "r1", {"results/mean.txt": "größe 60\ufe0f\U000e0165\u034f\u3164\u200b".encode()})
+    assert r"| größe 60\ufe0f\U000e0165\u034f\u3164\u200b" in veil(files, "review", "heart", "r1")

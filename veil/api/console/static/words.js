@@ -33,7 +33,7 @@ export const capital = (text = "") => text.charAt(0).toUpperCase() + text.slice(
 export const moment = (timestamp) => new Date(timestamp).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
 /** Text with escapes for the characters that are invisible, or that reorder others. */
-export const visibly = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
+export const visibly = (text) => text.replace(/(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/gu, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
 
 export const size = (bytes) => {
   const step = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
