@@ -312,7 +312,10 @@ class Executor:
         try:
             await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes, has_run=has_run)
         except (Forbidden, NotFound) as error:
-            self._troubles.refused(key, container, VOLUME_UNAVAILABLE, error)
+            # A program chooses which step of a subPath is a link, and could spell a dataset's contents with that.
+            could_tell = plan.datasets and any(volume.parts for volume in plan.volumes)
+            fixed = Forbidden("a volume is unavailable, or a subPath leads through a link")
+            self._troubles.refused(key, container, VOLUME_UNAVAILABLE, fixed if could_tell else error)
             return False
         return True
 

@@ -280,3 +280,14 @@ async def test_a_refusal_deletes_the_copies_for_good(hospital: Hospital, host: H
     await asyncio.sleep(2 * RESYNC_S)
     (left,) = hospital.files.results.path(host.key().text, result.files[0]).parent.iterdir()
     assert (MARKER in left.read_text(), await fetched(host)) == (False, ("refused", [], b""))
+
+
+async def test_the_status_does_not_say_which_step_of_a_sub_path_is_a_link(hospital: Hospital, host: Host) -> None:
+    part = {"name": "results", "mountPath": "/tmp/part", "subPath": f"first/{MARKER}"}
+    await hospital.run({"volumeMounts": [*CONTAINER["volumeMounts"], part]}, **TEMPLATE | {"restartPolicy": "OnFailure"})
+    (folder,) = [mount.source for mount in host.machine.records[host.id()].spec.mounts if mount.destination == "/tmp/results"]
+    (folder / "first" / MARKER).rmdir()
+    (folder / "first" / MARKER).symlink_to("elsewhere")
+    host.machine.finish(host.id(), 1)
+    await host.until(lambda: host.status().reason == "VolumeUnavailable", 60)
+    assert await leaks(host) == []
