@@ -8,7 +8,8 @@ without any special steps.
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
@@ -52,6 +53,9 @@ from veil.model.wire.peers.status import StatusDetails
 from veil.model.wire.placement.rounds import InstanceStatus
 
 log = logging.getLogger(__name__)
+
+SWEPT_RETRY_S = 1.0
+"""How soon the agent looks again at an Instance whose leftover files are being removed."""
 
 RESYNC_S = 30.0
 """How often the agent looks at everything unprompted. Within that time it repairs what no event reported."""
@@ -159,6 +163,7 @@ class Agent:
         )
         # The reconciler brings one Instance closer to what is desired, and the executor carries out those steps in the runtime.
         self._executor = Executor(runtime, parts, gpus=setup.gpus or Gpus(runtime), consent=consent)
+        self._worked_on: set[str] = set()
         self._reconciler = InstanceReconciler(
             parts,
             self._assignments,
@@ -318,10 +323,13 @@ class Agent:
                 return await self._resync()
             if not self._assignments.is_known:
                 return None
-            desired = self._assignments.get(key)
-            if desired is not None:
-                return await self._reconciler.run(desired)
-            await self._reconciler.remove(key)
+            if key.text in self._worked_on:
+                return SWEPT_RETRY_S
+            with self._working_on(key.text):
+                desired = self._assignments.get(key)
+                if desired is not None:
+                    return await self._reconciler.run(desired)
+                await self._reconciler.remove(key)
             return None
         except (RuntimeUnavailable, DeadlineExceeded) as error:
             if key is None:
@@ -353,8 +361,19 @@ class Agent:
     async def _sweep(self, leftovers: set[str]) -> None:
         """Removes the leftover files of Instances, as when an agent was killed after it had removed only their containers."""
         for instance in leftovers:
-            if instance not in {key.text for key in self._containers.keys() | self._assignments.all().keys()}:  # by now
-                await self._reconciler.remove_files(instance)
+            in_use = {key.text for key in self._containers.keys() | self._assignments.all().keys()}  # by now
+            if instance not in in_use and instance not in self._worked_on:
+                with self._working_on(instance):
+                    await self._reconciler.remove_files(instance)
+
+    @contextmanager
+    def _working_on(self, instance: str) -> Iterator[None]:
+        """Keeps the sweep and the Instance's own work apart: the sweep would remove the files of a run that begins meanwhile."""
+        self._worked_on.add(instance)
+        try:
+            yield
+        finally:
+            self._worked_on.remove(instance)
 
     async def _follow_events(self) -> None:
         """Follows the runtime's events, which only say where to look; after a gap the agent looks at everything.

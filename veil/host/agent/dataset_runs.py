@@ -49,6 +49,10 @@ class DatasetUse(msgspec.Struct, frozen=True, kw_only=True):
     held: RecordEntry | None = None
     """Its last start, once it has been under `results: reviewed`. Its output then stays closed, whatever the rules become."""
 
+    @property
+    def is_unreadable(self) -> bool:
+        return self.datasets == (_UNREADABLE,)
+
 
 class DatasetRuns:
     """Keeps the files in ``folder``, and writes to ``record``. Calls for one Instance must not overlap."""

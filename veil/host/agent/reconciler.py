@@ -70,6 +70,7 @@ No container has that name.
 class InstanceReconciler:
     """Brings one Instance at a time closer to what is desired. It calls ``on_gone`` when nothing of an Instance is left."""
 
+    # Many arguments: the agent shares each of these with its other parts.
     def __init__(
         self,
         parts: AgentParts,
@@ -106,8 +107,6 @@ class InstanceReconciler:
         self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
-        if self._datasets is not None and not await self._take_key(self._datasets, desired):
-            return None
         if desired.spec.get(MISSING):
             status = object_missing(self._clock.now_s())
             self._assignments.publish(desired.key, status if desired.stop_s is None else structs.replace(status, phase="Failed"))
@@ -118,6 +117,8 @@ class InstanceReconciler:
             log.warning("%s: %s", desired.key.text, error.message)
             self._assignments.publish(desired.key, invalid_template(self._clock.now_s()))
             self._restart_requests.finish(desired.key)
+            return None
+        if self._datasets is not None and not await self._take_key(self._datasets, desired, plan.datasets):
             return None
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
@@ -150,15 +151,14 @@ class InstanceReconciler:
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
 
-    async def _take_key(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
+    async def _take_key(self, datasets: DatasetGuard, desired: DesiredInstance, names: tuple[str, ...]) -> bool:
         """Removes what another template has left under the key, if either has a dataset. False if it has to wait. Raises OSError.
 
         Containers, volumes and logs belong to a key, and a home node chooses the keys of tasks. So a template could read what a
-        program has taken from a dataset, or leave files for an approved program.
+        program has taken from a dataset, or leave files for an approved program. ``names`` are the template's datasets.
         """
         key = desired.key
         use = datasets.runs.uses.get(key.text)
-        names = self._datasets_of(desired)
         if use is None and not names and not self._kept_logs.of(key).datasets:
             self._cleared_for.pop(key, None)
             return True
@@ -167,9 +167,13 @@ class InstanceReconciler:
             with suppress(OSError):  # the next look tries again
                 await datasets.runs.keep(key.text, structs.replace(use, template_digest=digest))
             return True
+        if use is not None and use.is_unreadable and names:  # its output stays closed, and a failed read must remove nothing
+            return True
         if digest == (self._cleared_for.get(key) if use is None else use.template_digest):
             return True
         self._cleared_for.pop(key, None)
+        if use is not None:  # else these may be the template's own, from before the node's restart: it has not started yet
+            self._restarts.forget(key.text)
         await self._clear(key)
         if key.text in datasets.runs.uses:  # the end of a run is not on record yet
             return False
@@ -177,20 +181,13 @@ class InstanceReconciler:
             self._cleared_for[key] = digest
         return True
 
-    def _datasets_of(self, desired: DesiredInstance) -> tuple[str, ...]:
-        try:
-            return self._plans.of(desired).datasets
-        except InvalidInput:
-            return ()
-
     async def _clear(self, key: ReplicaKey) -> None:
-        """Removes all that is under a key, at once. It publishes nothing, because a status would count for the next template."""
+        """Removes a key's containers and files at once. It publishes nothing: a status would count for the next template."""
         if not self._containers.listed:
             await self._containers.learn()
         self._prober.forget(key)
         self._troubles.forget(key)
         self._evictions.forget(key)
-        self._restarts.forget(key.text)
         await self._containers.remove_all(key, await self._containers.of(key), grace_s=0)
         self._kept_logs.remove(key)
         await self.remove_files(key.text, key.namespace_id)

@@ -1,6 +1,7 @@
 """Two templates under one key share nothing if either has a dataset, whichever part of the node gives the key."""
 
 import asyncio
+import errno
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -12,7 +13,7 @@ from tests.doubles.runtime import Behaviour
 from tests.unit.features.task_pools.pool_world import HOME, journal_in
 from tests.unit.host.agent.hospital import DATA, VOLUMES, Hospital
 from tests.unit.host.agent.host import Host
-from veil.base.types import Generation, ReplicaKey
+from veil.base.types import Generation, NamespaceId, ReplicaKey
 from veil.host.agent.logs.kept import KeptLog
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.agent.plan.runtime_classes import RUNC_ALONE
@@ -96,7 +97,9 @@ async def test_a_key_that_comes_back_during_a_stop_starts_afresh(hospital: Hospi
 
 async def test_an_approved_program_finds_no_files_of_another_template(hospital: Hospital, host: Host) -> None:
     await leave_marker(host, plain(host))
-    await assert_starts_afresh(host, study(hospital))
+    host.want(study(hospital))
+    await asyncio.sleep(60)
+    assert not marked_files(host)
 
 
 @pytest.mark.parametrize("has_digest", [True, False])
@@ -152,3 +155,58 @@ async def test_a_workload_waits_while_a_task_has_its_key(hospital: Hospital, hos
     assert key not in host.agent.desired()
     slots.forget([key])
     await host.until(lambda: host.agent.desired().get(key) == workload)
+
+
+@pytest.mark.parametrize("fault", ["note", "template"])
+async def test_a_failed_read_removes_no_results_and_starts_nothing(
+    hospital: Hospital, host: Host, monkeypatch: pytest.MonkeyPatch, fault: str
+) -> None:
+    def read_bytes(path: Path) -> bytes:
+        if fault == "note" and path.parent.name == "runs":
+            raise OSError(errno.EIO, "Input/output error")
+        return real(path)
+
+    await hospital.rules(results="reviewed")
+    await leave_marker(host, desired := study(hospital, once=True))
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: host.status().phase == "Succeeded", 60)
+    real = Path.read_bytes
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "read_bytes", read_bytes)
+        await hospital.restart()
+    host.want(desired if fault == "note" else replace(desired, spec={}))
+    await asyncio.sleep(60)
+    assert (host.count("start"), len(hospital.files.results.on("heart"))) == (1, 1)
+
+
+async def test_a_restart_of_the_node_revives_no_run_that_failed_before_its_start(hospital: Hospital, host: Host) -> None:
+    await hospital.rules(images=["sha256:" + "9" * 64])
+    host.want(desired := study(hospital, once=True, activeDeadlineSeconds=100))
+    await host.until(lambda: host.agent.statuses() and host.status().phase == "Failed", 300)
+    await hospital.rules()
+    await hospital.restart()
+    host.want(desired)
+    await asyncio.sleep(60)
+    assert (host.status().phase, host.count("start")) == ("Failed", 0)
+
+
+async def test_a_slow_sweep_takes_nothing_from_a_run_that_begins_meanwhile(hospital: Hospital, host: Host) -> None:
+    async def remove_slowly(namespace: bytes) -> None:
+        async with host.agent._reconciler._removals.hold(NamespaceId(namespace), at_most_s=999):
+            await asyncio.sleep(45)
+
+    await hospital.rules(results="reviewed")
+    await leave_marker(host, desired := study(hospital))
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: host.status().phase == "Succeeded", 60)
+    host.agent.kept_logs.keep(host.key(), KeptLog(("main",), ("heart",)))
+    host.want()
+    await host.until(lambda: not host.agent.statuses(), 60)
+    removals = asyncio.gather(*map(remove_slowly, (b"a", b"a", b"b")))
+    await asyncio.sleep(35)
+    host.agent.kept_logs.remove(host.key())
+    await leave_marker(host, desired)
+    await removals
+    await asyncio.sleep(2)
+    assert host.datasets.runs.is_held(host.key().text)
+    assert marked_files(host)
