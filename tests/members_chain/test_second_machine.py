@@ -40,6 +40,7 @@ async def test_either_machine_can_be_off_and_the_whole_organisation_cannot(tmp_p
         await second.until(lambda status: status.peers == 3)
         assert "a power of 121 of 180; one of alpha/1, alpha/2 may fail" in await veil_chain(beta, "status")
 
+        logged = len(beta.log.read_text())
         alpha.kill()  # it has the seat, and the organisation's key
         await second.make_namespace()
         await second.chain.sender.send(
@@ -52,7 +53,7 @@ async def test_either_machine_can_be_off_and_the_whole_organisation_cannot(tmp_p
             await machine.council.vote(policy)
         assert await gamma.chain.read("getClusterPolicy") == write_policy(replace(NEW_CLUSTER, own_nodes_first=False))
         await beta.until(lambda status: status.silent == ["alpha/1"] and not status.is_stopped)
-        assert "no block follows" not in beta.log.read_text().partition("ready to sign")[2]
+        assert "no block follows" not in beta.log.read_text()[logged:]
 
         second.kill()
         await beta.until(lambda status: status.is_stopped and status.silent == ["alpha"])

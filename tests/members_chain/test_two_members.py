@@ -49,6 +49,7 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
         assert "needs 2 of 2; the chain stops if one more fails" in await veil_chain(witness, "status")
         _check_the_programs_user(alpha)
 
+        await witness.eventually(witness.sees_all_keys)  # else its service has a transaction with the same nonce
         stuck = await transaction(witness, price_wei=TIP_WEI)
         await witness.geth.call("eth_sendRawTransaction", to_hex(stuck))
         assert not await witness.geth.has_work()
