@@ -65,6 +65,12 @@ class DatasetRuns:
         self.uses: dict[str, DatasetUse] = {path.stem: _read(path) for path in folder.glob("*.json")}
         """By Instance."""
 
+    async def use_of(self, instance: str) -> DatasetUse | None:
+        """Returns what is known of an Instance. A file that could not be read is read again."""
+        if instance in self.uses and self.uses[instance].is_unreadable:
+            self.uses[instance] = await asyncio.to_thread(_read, self._folder / f"{instance}.json")
+        return self.uses.get(instance)
+
     async def begin(self, instance: str, use: DatasetUse, id: str, run: OpenRun, *, holds: bool = False) -> None:
         """Returns once the start of the container ``id`` is on the disk, and an earlier run's results are gone. Raises OSError.
 

@@ -39,6 +39,7 @@ from veil.host.agent.status import (
     object_missing,
     saving_results,
     terminating,
+    unreadable_run,
     waiting_for_claim,
     waiting_for_coordinator,
 )
@@ -107,6 +108,8 @@ class InstanceReconciler:
         self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
+        if self._datasets is not None and not await self._stop_foreign_run(self._datasets, desired):
+            return None
         if desired.spec.get(MISSING):
             status = object_missing(self._clock.now_s())
             self._assignments.publish(desired.key, status if desired.stop_s is None else structs.replace(status, phase="Failed"))
@@ -118,7 +121,7 @@ class InstanceReconciler:
             self._assignments.publish(desired.key, invalid_template(self._clock.now_s()))
             self._restart_requests.finish(desired.key)
             return None
-        if self._datasets is not None and not await self._take_key(self._datasets, desired, plan.datasets):
+        if self._datasets is not None and not await self._take_key(self._datasets, desired, plan):
             return None
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
@@ -151,13 +154,30 @@ class InstanceReconciler:
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
 
-    async def _take_key(self, datasets: DatasetGuard, desired: DesiredInstance, names: tuple[str, ...]) -> bool:
+    async def _stop_foreign_run(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
+        """Stops a run on a dataset that is not known to be of this template, even if the template cannot start.
+
+        Returns False while the run's file is unreadable. Nothing is removed or started then.
+        """
+        key = desired.key
+        use = await datasets.runs.use_of(key.text)
+        if use is None or not (use.is_unreadable or use.template_digest not in ("", template_digest(desired))):
+            return True
+        self._prober.forget(key)
+        await self._containers.stop_all(filter(is_running, await self._containers.of(key)), grace_s=0)
+        await datasets.runs.see(key.text, await self._containers.of(key), why="its workload was changed")
+        if use.is_unreadable:
+            self._assignments.publish(key, unreadable_run(self._clock.now_s()))
+        return not use.is_unreadable
+
+    async def _take_key(self, datasets: DatasetGuard, desired: DesiredInstance, plan: InstancePlan) -> bool:
         """Removes what another template has left under the key, if either has a dataset. False if it has to wait. Raises OSError.
 
         Containers, volumes and logs belong to a key, and a home node chooses the keys of tasks. So a template could read what a
-        program has taken from a dataset, or leave files for an approved program. ``names`` are the template's datasets.
+        program has taken from a dataset, or leave files for an approved program.
         """
         key = desired.key
+        names = plan.datasets
         use = datasets.runs.uses.get(key.text)
         if use is None and not names and not self._kept_logs.of(key).datasets:
             self._cleared_for.pop(key, None)
@@ -167,12 +187,11 @@ class InstanceReconciler:
             with suppress(OSError):  # the next look tries again
                 await datasets.runs.keep(key.text, structs.replace(use, template_digest=digest))
             return True
-        if use is not None and use.is_unreadable and names:  # its output stays closed, and a failed read must remove nothing
-            return True
         if digest == (self._cleared_for.get(key) if use is None else use.template_digest):
             return True
         self._cleared_for.pop(key, None)
-        if use is not None:  # else these may be the template's own, from before the node's restart: it has not started yet
+        # Without a start, these are the template's own, from before the node's restart: its deadline, or that it has failed.
+        if use is not None or any(self._executor.history(key, planned.name).started for planned in plan.everything):
             self._restarts.forget(key.text)
         await self._clear(key)
         if key.text in datasets.runs.uses:  # the end of a run is not on record yet

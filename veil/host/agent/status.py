@@ -346,3 +346,9 @@ def saving_results(final_status: InstanceStatus) -> InstanceStatus:
     """Returns the status of an Instance that ends, until its site has a copy of its results."""
     message = "its node has yet to save its results for the site's review"
     return msgspec.structs.replace(final_status, phase="Running", reason="", message=message, exit_code=0, ready=False)
+
+
+def unreadable_run(now_s: float) -> InstanceStatus:
+    """Returns the status of an Instance with a dataset while its node cannot read the file about its run."""
+    message = "its node cannot read its file about this run on a dataset: ask the site's operator, or delete the workload"
+    return msgspec.structs.replace(runtime_unavailable(None, now_s), reason="", message=message)

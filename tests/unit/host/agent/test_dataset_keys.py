@@ -97,9 +97,7 @@ async def test_a_key_that_comes_back_during_a_stop_starts_afresh(hospital: Hospi
 
 async def test_an_approved_program_finds_no_files_of_another_template(hospital: Hospital, host: Host) -> None:
     await leave_marker(host, plain(host))
-    host.want(study(hospital))
-    await asyncio.sleep(60)
-    assert not marked_files(host)
+    await assert_starts_afresh(host, study(hospital))
 
 
 @pytest.mark.parametrize("has_digest", [True, False])
@@ -177,6 +175,24 @@ async def test_a_failed_read_removes_no_results_and_starts_nothing(
     host.want(desired if fault == "note" else replace(desired, spec={}))
     await asyncio.sleep(60)
     assert (host.count("start"), len(hospital.files.results.on("heart"))) == (1, 1)
+
+
+async def test_a_damaged_note_stops_the_run_and_gives_its_files_to_no_template(hospital: Hospital, host: Host) -> None:
+    await leave_marker(host, desired := study(hospital))
+    (hospital.files.folder / "runs" / f"{host.key().text}.json").write_text("{")
+    await hospital.restart()
+    for template in (desired, study(hospital, activeDeadlineSeconds=999), plain(host)):
+        host.want(template)
+        await asyncio.sleep(60)
+        assert (host.count("start"), host.running(), "cannot read" in host.status().message) == (1, set(), True)
+    assert marked_files(host)
+
+
+async def test_a_template_that_cannot_start_still_stops_the_run_before_it(hospital: Hospital, host: Host) -> None:
+    await leave_marker(host, desired := study(hospital))
+    host.want(replace(desired, spec={}))
+    await asyncio.sleep(5)
+    assert not host.running()
 
 
 async def test_a_restart_of_the_node_revives_no_run_that_failed_before_its_start(hospital: Hospital, host: Host) -> None:

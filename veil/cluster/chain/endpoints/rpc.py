@@ -297,7 +297,7 @@ class Rpc:
 
     async def _send(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
         if self._session is None:
-            reads_netrc = not self.is_local and not getproxies()  # else aiohttp would also choose a proxy, by other rules
+            reads_netrc = not self.is_local and not getproxies().keys() & {"http", "https"}  # else aiohttp chooses a proxy
             self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=reads_netrc)  # noqa: TID251 - VEIL_CHAIN_RPC
         proxy, proxy_headers, login = ProxyRoute(None, None, {}) if self.is_local else route_to(self.url)
         headers = {"Content-Type": "application/json", **login}
