@@ -24,8 +24,6 @@ from veil.host.runtime.machine.leftovers import kill_all
 PAGE = "how-to/found-a-cluster.md"
 PATIENCE_S = 1200.0
 MACHINE_ANSWERS = "\n\n"
-JOIN_ANSWERS = MACHINE_ANSWERS + "\n"
-"""A joiner is also asked for its address, and gives none."""
 
 
 @dataclass
@@ -75,11 +73,26 @@ class Founders:
             one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
 
     def types(self, one: Reader, heading: str, answers: str = "", *, page: str = PAGE, **known: str) -> Terminal:
-        (block,) = (block for block in blocks(page) if block.typed and block.heading.startswith(heading))
+        return self._opens_terminal(one, _commands(heading, page), answers, known)
+
+    def founds(self, one: Operator, answers: str, *, has_tunnel: bool = True, **known: str) -> Terminal:
+        """Without a tunnel, the machine opens its four ports. Older releases and the runtime `process` know no other way."""
+        commands = _commands("1. Found")
+        return self._opens_terminal(one, commands if has_tunnel else commands.replace(":443", ""), answers, known)
+
+    def joins(self, one: Operator, line: str) -> Terminal:
+        """The machine gives its address, and opens its four ports."""
+        return self.types(one, "3. Join", f"\n{one.variables['ADDRESS']}\n\n", LINE=line)
+
+    def joins_dialling_out(self, one: Operator, line: str, *, proxy: str = "") -> Terminal:
+        commands = (_commands("Behind a proxy") if proxy else "") + _commands("3. Join")
+        return self._opens_terminal(one, commands, "\n\n\n", {"LINE": line, "PROXY": proxy})
+
+    def _opens_terminal(self, one: Reader, commands: str, answers: str, known: dict[str, str]) -> Terminal:
         (keyboard, line), screen = pty.openpty(), one.home / f"screen-{len(self.terminals)}"
-        screen.write_text(f"{one.name}$ {block.text.splitlines()[-1]}\n")
+        screen.write_text(f"{one.name}$ {commands.splitlines()[-1]}\n")
         with screen.open("ab") as out:
-            command, variables = [*one.at, "bash", "-euc", block.text], one.variables | known
+            command, variables = [*one.at, "bash", "-euc", commands], one.variables | known
             process = subprocess.Popen(command, stdin=line, stdout=out, stderr=out, env=variables, cwd=one.home, process_group=0)
         os.close(line)
         os.write(keyboard, answers.encode())
@@ -96,18 +109,20 @@ class Founders:
             assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
         os.write(joining.keyboard, b"y\n\n")
 
-    async def found_three(self) -> None:
+    async def found_three(self, *, has_tunnel: bool = True, others_dial_out: bool = False) -> None:
         """The first three operators found a cluster, and accept every default."""
-        await self.found()
-        await self.add_two_founders()
+        await self.found(has_tunnel=has_tunnel)
+        await self.add_two_founders(dial_out=others_dial_out)
 
-    async def found(self) -> None:
-        await self.types(self.organisations.operators[0], "1. Found", "\n\n" + MACHINE_ANSWERS + "all\n").ends()
+    async def found(self, *, has_tunnel: bool = True, **known: str) -> None:
+        answers = "\n\n" + MACHINE_ANSWERS + "all\n"
+        await self.founds(self.organisations.operators[0], answers, has_tunnel=has_tunnel, **known).ends()
 
-    async def add_two_founders(self) -> None:
+    async def add_two_founders(self, *, dial_out: bool = False) -> None:
         clinic, lab, city, *_ = self.organisations.operators
-        second = self.types(lab, "3. Join", JOIN_ANSWERS, LINE=await self.invites(clinic, "lab"))
-        third = self.types(city, "3. Join", JOIN_ANSWERS, LINE=await self.invites(clinic, "city"))
+        joins = self.joins_dialling_out if dial_out else self.joins
+        second = joins(lab, await self.invites(clinic, "lab"))
+        third = joins(city, await self.invites(clinic, "city"))
         await self.admit(second, "lab", clinic)
         await second.ends()
         await self.admit(third, "city", clinic, lab)
@@ -132,6 +147,11 @@ class Founders:
             kill_services(one)
             for log in one.machine.node_directory.glob("[cn]*.log"):
                 print(f"--- {log}", *[line for line in log.read_text().splitlines() if "INFO" not in line][-10:], sep="\n")
+
+
+def _commands(heading: str, page: str = PAGE) -> str:
+    (block,) = (block for block in blocks(page) if block.typed and block.heading.startswith(heading))
+    return block.text
 
 
 def kill_services(one: Operator) -> None:

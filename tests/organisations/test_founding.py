@@ -97,11 +97,12 @@ async def _lose_a_machine(founders: Founders, third: DebianMachine) -> None:
 
 async def _change_members(founders: Founders, servers: Sequence[DebianMachine]) -> None:
     a, b, c, d, w, _ = founders.organisations.operators
-    witness = founders.types(w, "3. Join", LINE=await founders.invites(b, "notary", "What it survives"))
+    line = await founders.invites(b, "notary", "What it survives")
+    witness = founders.types(w, "3. Join", f"{w.variables['ADDRESS']}\n", LINE=line)
     await founders.admit(witness, "notary", b, c)
     await witness.ends()
     await founders.status(a, lambda status: status["spareMachines"] == 1, "the cluster survives a fault")
-    fourth = founders.types(d, "3. Join", "\n\n", LINE=await founders.invites(a, "port"))
+    fourth = founders.joins_dialling_out(d, await founders.invites(a, "port"))
     await founders.admit(fourth, "port", a, b)
     await fourth.ends()
     await servers[3].run(LOAD_IMAGE)
@@ -139,7 +140,8 @@ async def _outside(founders: Founders) -> None:
 
     line = await founders.invites(a, "gpu-1", "Add a machine")
     assert await founders.invites(a, "gpu-1", "Add a machine") == line
-    killed = founders.types(b, "3. Join", f"{chain.url}\n\nwhatever-is-free\n", LINE=line, VEIL_SECRET_RESERVE_PERCENT="10")
+    answers = f"{chain.url}\n\n{b.variables['ADDRESS']}\nwhatever-is-free\n"
+    killed = founders.types(b, "3. Join", answers, LINE=line, VEIL_SECRET_RESERVE_PERCENT="10")
     await killed.shows("words: ")
     killed.kill()
     joining = founders.types(b, "3. Join", LINE=line)

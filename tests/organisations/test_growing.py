@@ -41,7 +41,7 @@ async def _grow(founders: Founders, booted: BootedMachine) -> None:
     a, b, c, d, *_ = founders.organisations.operators
     await founders.have_machines(b, c, d)
     booted.boot()
-    assert "protects:" in await founders.types(a, "1. Found", "2\nsmall\n\n\nall\n").ends()
+    assert "protects:" in await founders.founds(a, "2\nsmall\n\n\nall\n", has_tunnel=False).ends()
     booted.cut_power()
     booted.boot()
     await founders.status(a, lambda status: status["survives"] and not status["chain"]["stopped"], "the services are back")
@@ -49,7 +49,7 @@ async def _grow(founders: Founders, booted: BootedMachine) -> None:
     assert booted.says("ps -o user:16= -C geth,cometbft").split() == ["veil-chain", "veil-chain"]
 
     for one, name, approvers, size in ((b, "lab", (a,), (2, 2)), (c, "city", (a, b), (2, 3)), (d, "port", (a, b), (3, 4))):
-        joining = founders.types(one, "3. Join", "\n\n", LINE=await founders.invites(a, name))
+        joining = founders.joins(one, await founders.invites(a, name))
         await founders.admit(joining, name, *approvers)
         await _place_under_keys(founders, a, size)
         await joining.ends()

@@ -114,7 +114,7 @@ def test_debian_12_with_the_last_release_is_updated_with_its_data() -> None:
         clinic.receive(RELEASED_DEB, "released.deb")
         await clinic.run("(cd /srv/veil; apt install -c offline.conf /root/released.deb)")
         assert [server.says("veil --version") for server in servers] == [f"veil {LAST}"] * 3
-        await founders.found_three()
+        await founders.found_three(has_tunnel=False)
         for server in servers:
             await server.run(LOAD_IMAGE)
         await founders.types(clinic.operator, "5. Use it").ends()

@@ -37,7 +37,7 @@ class EdgeCluster:
 
     async def found(self) -> None:
         await self.founders.have_machines(self.clinic, self.lab, self.city, self.kiosk)
-        await self.founders.found_three()
+        await self.founders.found_three(has_tunnel=False)
 
     async def admit_kiosk(self) -> str:
         """Returns what `veil join` has printed."""

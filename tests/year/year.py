@@ -61,19 +61,18 @@ class Year:
 
     async def found(self, programs: Path) -> None:
         """Founds with the release in ``programs``, and accepts what `veil join` proposes."""
-        defaults = "\n\n"
         self.sites += [await self.new_site(name, programs) for name in ORGANISATIONS]
         founders, operators = self.founders, [site.operator for site in self.sites]
-        await founders.types(operators[0], "1. Found", "\n\n" + defaults + "\n").ends()
+        await founders.found(has_tunnel=False)
         for number, name in enumerate(ORGANISATIONS[1:], start=1):
-            joining = founders.types(operators[number], "3. Join", defaults, LINE=await founders.invites(operators[0], name))
+            joining = founders.joins(operators[number], await founders.invites(operators[0], name))
             await founders.admit(joining, name, *operators[:number])
             await joining.ends()
 
     async def add_machine(self, first: Site, name: str) -> Site:
         """Lets a further machine of the organisation of ``first`` join."""
         site, founders = await self.new_site(first.organisation), self.founders
-        joining = founders.types(site.operator, "3. Join", "\n\n", LINE=await founders.invites(first.operator, name, "Add a"))
+        joining = founders.joins(site.operator, await founders.invites(first.operator, name, "Add a"))
         await founders.admit(joining, name, first.operator)
         await joining.ends()
         self.sites.append(site)

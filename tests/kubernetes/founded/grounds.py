@@ -50,7 +50,7 @@ def founded_grounds() -> Iterator[FoundedGrounds]:
         founders = stack.enter_context(closing(Founders(Organisations(members, Path(sys.executable).parent))))
         asyncio.run(founders.have_machines(*founders.organisations.operators[:3]))
         host = members.machines[0].cable.wire.address
-        asyncio.run(founders.found_three())
+        asyncio.run(founders.found_three(others_dial_out=True))
         router = outside.add()
         cluster = stack.enter_context(kubernetes(stack.enter_context(behind(router))))
         rules = Rules(hosts={host: host})
