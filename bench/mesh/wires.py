@@ -96,6 +96,12 @@ class Wires:
         _run("ip", "-n", name, "link", "set", "lo", "up")
         return wire
 
+    def filter(self, *rules: str) -> None:
+        """Adds rules of nftables for the packets between wires. Like a site's firewall, they are outside each machine."""
+        chain = "add chain bridge firewall forward { type filter hook forward priority 0; }"
+        added = (f"add rule bridge firewall forward {rule}" for rule in rules)
+        _run("ip", "netns", "exec", self._hub, "nft", ";".join(["add table bridge firewall", chain, *added]))
+
     def close(self) -> None:
         for name in (*(wire.namespace for wire in self._wires), self._hub):
             subprocess.run(["ip", "netns", "delete", name], check=False, capture_output=True)

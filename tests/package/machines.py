@@ -7,18 +7,19 @@ Debian's own kernels.
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from pathlib import Path
 
 import psutil
 
+from bench.mesh.wires import wires
 from tests.organisations.founders import Founders
 from tests.organisations.operator import Operator
 from tests.organisations.organisations import Organisations
 from tests.organisations.pages import blocks
 from tests.package.systems import CHECKOUT, DIST, HOME
-from tests.storms.cluster import machines
+from tests.storms.cluster import Network, machines
 from tests.waiting import eventually
 
 PAGE = "how-to/install.md"
@@ -138,9 +139,11 @@ class DebianMachine:
 
 
 @contextmanager
-def founders_with(systems: Sequence[str]) -> Iterator[tuple[Founders, list[DebianMachine]]]:
+def founders_with(
+    systems: Sequence[str], network_of: Callable[[], AbstractContextManager[Network]] = wires, names: str = "abcde"
+) -> Iterator[tuple[Founders, list[DebianMachine]]]:
     """Boots one machine for each of the systems of :mod:`tests.package.systems`."""
-    with machines("abcde"[: len(systems)] + "z") as cluster, ExitStack() as stack:  # the last has a tiny disk
+    with machines(names[: len(systems)] + "z", network_of) as cluster, ExitStack() as stack:  # the last has a tiny disk
         founders = stack.enter_context(closing(Founders(Organisations(cluster, Path("/usr/local/bin")))))
         servers = list(map(DebianMachine, founders.organisations.operators, systems))
         for server in servers:

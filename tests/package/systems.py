@@ -23,6 +23,8 @@ DEB, TAR = (DIST / f"veil_{__version__}_amd64.{ending}" for ending in ("deb", "t
 SUITES = {"12": "bookworm", "13": "trixie"}
 WITH_PIP = f"12-with-{LAST}"
 """This system has the last release, installed from source."""
+WITH_FLOWER = "13-with-flower"
+"""This system has the programs that the researcher of docs/how-to/run-a-study.md uses."""
 RELEASED_DEB = HOME / f"veil_{LAST}_amd64.deb"
 
 OLDER = r"sed -i '/^Package: veil$/,/^$/ s/^Version: .*/Version: 0.8.9/' /var/lib/dpkg/status"
@@ -39,6 +41,15 @@ veil evaluator install
 apt-get clean; rm -rf /tmp/source /root/.cache
 """
 """What the manual of the last release says, with a folder in place of the repository."""
+
+RESEARCHERS_PROGRAMS = """
+apt-get update
+apt-get install --yes --no-install-recommends curl kubectl python3-venv
+python3 -m venv /opt/flower
+/opt/flower/bin/pip install --no-cache-dir --no-deps -r /tmp/flower.txt
+ln -s /opt/flower/bin/flwr /usr/local/bin/flwr
+apt-get clean
+"""
 
 
 def run_online(root: Path, script: str) -> None:
@@ -70,6 +81,9 @@ def make(name: str) -> None:
             shutil.copytree(check_out(LAST, Path(scratch)), root / "tmp/source", symlinks=True)
         run_online(root, RELEASED_MANUAL)
         _add_chain_programs(root)
+    if name == WITH_FLOWER:
+        shutil.copy(CHECKOUT / "tests/uses/flower.txt", root / "tmp")
+        run_online(root, RESEARCHERS_PROGRAMS)
     root.rename(HOME / name)
 
 

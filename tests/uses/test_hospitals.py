@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -18,36 +17,16 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from tests.doubles.ports import free_port
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster
 from tests.e2e.cluster.images import manifest_of
 from tests.e2e.manual.sessions import Session
 from tests.uses.hospital_database import SERVER, hospital_database
-from tests.uses.python_image import packages_of, write_python_image
+from tests.uses.python_image import packages_of
+from tests.uses.study import EXAMPLE, GUIDE, OFFLINE, PASSWORD, Patients, for_each_site, write_flower_image
 from tests.waiting import eventually
 from veil.cli.dev_cluster.layout import ORGANISATIONS
 
 pytestmark = pytest.mark.timeout(1800)
-
-GUIDE = (ROOT / "docs/how-to/run-a-study.md").read_text()
-EXAMPLE = ROOT / "manifests" / "flower"
-OFFLINE = {"FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1"}
-POINTS_MAX = 2
-
-POOLED = """
-import json
-import numpy as np
-from sklearn.datasets import load_breast_cancer
-from sklearn.linear_model import LogisticRegression
-from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import StandardScaler
-
-table = np.column_stack(load_breast_cancer(return_X_y=True))
-kept, *sites = (table[start::4] for start in range(4))
-pooled = np.concatenate(sites)
-model = make_pipeline(StandardScaler(), LogisticRegression()).fit(pooled[:, :-1], pooled[:, -1])
-right = int((model.predict(kept[:, :-1]) == kept[:, -1]).sum())
-print(json.dumps({"kept": kept.tolist(), "sites": [site.tolist() for site in sites], "right": right}))
-"""
 
 CURIOUS_CLIENT = """
 from flwr.app import Message, MetricRecord, RecordDict
@@ -110,18 +89,11 @@ class Study:
     def __init__(self, session: Session, folder: Path) -> None:
         self.session, self.folder, self.port = session, folder, free_port()
         flower = packages_of("flower")
-        paths = {"PYTHONPATH": f"{flower}:{packages_of('scikit-learn')}"}
-        self.data: dict[str, Any] = json.loads(subprocess.check_output([sys.executable, "-c", POOLED], env=paths))
-        self.rows = {
-            site: "".join(",".join(map(str, row)) + "\n" for row in rows)
-            for site, rows in zip(ORGANISATIONS, self.data["sites"], strict=True)
-        }
+        self.patients = Patients()
         for site in ("clinic", "lab"):
-            (folder / site / "rows.csv").write_text(self.rows[site])
+            (folder / site / "rows.csv").write_text(self.patients.rows[site])
 
-        variables = ["FLWR_HOME=/tmp/flwr", *map("=".join, OFFLINE.items())]
-        files = {"/packages/rows.py": EXAMPLE / "rows.py"}
-        write_python_image(folder / "flower.tar", "veil.dev/flower:1", flower, files=files, variables=variables)
+        write_flower_image(folder / "flower.tar")
 
         (flwr := folder / "flwr").write_text(f'#!/bin/sh\nPYTHONPATH={flower} exec {flower}/bin/flwr "$@"\n')
         flwr.chmod(0o755)
@@ -129,15 +101,10 @@ class Study:
 
     def follow(self, text: str) -> None:
         """All sites share this machine, so each has its dataset's folder in its own home."""
-        text = re.sub(r"^site(\$ .*\n(?:(?!\w*\$ |```).*\n)*)", r"\1lab\1city\1", text, flags=re.M)
+        text = for_each_site(text)
         text = text.replace("path: /srv/tumours", "path: FOLDER").replace("s/CLINIC/", "s|FOLDER|/srv/tumours|; s/CLINIC/")
         places = {"/srv/tumours": "$HOME/tumours", "10.0.0.5": SERVER, "18000": str(self.port)}
         self.session.follow(text, places | {"load flower.tar": f"load {self.folder}/flower.tar"})
-
-    def right_of(self, model: dict[str, Any]) -> int:
-        """Returns how many of the kept rows the model gets right."""
-        scores = [sum(map(float.__mul__, model["weights"], row)) + model["bias"] for row in self.data["kept"]]
-        return sum((score > 0) == row[-1] for score, row in zip(scores, self.data["kept"], strict=True))
 
 
 def test_flower_on_three_sites_is_as_good_as_the_pooled_rows(
@@ -145,16 +112,14 @@ def test_flower_on_three_sites_is_as_good_as_the_pooled_rows(
 ) -> None:
     study = Study(session, tmp_path)
     training, heading, ending = GUIDE.partition("## End the study")
-    with hospital_database(study.rows["city"], "k7q2x9m4"), ExitStack() as stack:
+    with hospital_database(study.patients.rows["city"], PASSWORD), ExitStack() as stack:
         stack.callback(session.run, "kill $FORWARD")
         study.follow(training)
-        right, kept = study.right_of(json.loads((tmp_path / "clinic/model.json").read_text())), len(study.data["kept"])
-        print(f"of {kept} rows, the sites' model gets {right} right, and the pooled one {study.data['right']}")
-        assert 100 * (study.data["right"] - right) / kept <= POINTS_MAX
+        study.patients.check_model(tmp_path / "clinic/model.json")
         assert session.run("kubectl logs -l job-name=census").out.splitlines() == ["142 patients"] * 3
 
         fetched = session.run(f"flwr run {curious_app(tmp_path / 'curious')} study --stream").out
-        assert all(f"ROW {rows[0][:4]}" in fetched for rows in study.data["sites"]), "the approval covers a later app"
+        assert all(f"ROW {rows[0][:4]}" in fetched for rows in study.patients.data["sites"]), "the approval covers a later app"
 
         rules = sites["city"] / "datasets.yaml"
         rules.write_text(rules.read_text().replace(f"- {SERVER}:5432", ""))

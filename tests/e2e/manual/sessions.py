@@ -63,13 +63,16 @@ def missing_lines(shown: str, printed: str) -> list[str]:
     return [line for line in shown.splitlines() if line.strip() and not is_printed(line)]
 
 
-class Session:
-    """Has a shell for each organisation. With ``any_node``, the names of nodes and of the namespace do not count."""
+class Shells:
+    """Has a shell for each organisation, of which the first is the reader's own.
 
-    def __init__(self, cluster: Cluster, folder: Path, *, any_node: bool = False) -> None:
+    With ``any_node``, the names of nodes and of the namespace do not count.
+    """
+
+    def __init__(self, readers: Mapping[str, Reader], *, any_node: bool = False) -> None:
         self._any_node = any_node
-        self._home = next(iter(cluster.members))
-        self._readers = {node: _reader(cluster, node, folder / node, is_own=node == self._home) for node in cluster.members}
+        self._home = next(iter(readers))
+        self._readers = readers
 
     def follow(self, text: str, replacements: Mapping[str, str] | None = None) -> None:
         """Types a page's text. ``replacements`` has the test's values for the page's paths and addresses."""
@@ -103,6 +106,15 @@ class Session:
 
     def _comparable(self, text: str) -> str:
         return re.sub(rf"\b({'|'.join([*NODES, NAMESPACE, 'default'])})\b", "node-1", text) if self._any_node else text
+
+
+class Session(Shells):
+    """Has the shells of a development cluster, each in the folder of its node's name below ``folder``."""
+
+    def __init__(self, cluster: Cluster, folder: Path, *, any_node: bool = False) -> None:
+        home = next(iter(cluster.members))
+        readers = {node: _reader(cluster, node, folder / node, is_own=node == home) for node in cluster.members}
+        super().__init__(readers, any_node=any_node)
 
 
 def _reader(cluster: Cluster, node: str, home: Path, *, is_own: bool) -> Reader:
