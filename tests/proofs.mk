@@ -100,6 +100,12 @@ test-founding: setup package-offline .setup/nspawn ## by the manual alone: three
 	@$(BIN)/python -m tests.package.systems 13
 	@$(PYTEST) -s tests/organisations/test_founding.py
 
+CLOSED_SITES := package-offline .setup/nspawn .setup/squid
+test-closed-sites: setup $(CLOSED_SITES) .setup/uses/flower .setup/uses/scikit-learn ## one founder has port 443 alone, and two only a Squid: they found, run the study, lose proxies and machines, and update (20 minutes, 18 GB of disk; root)
+	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
+	@$(BIN)/python -m tests.package.systems 13 13-with-flower
+	@$(PYTEST) -s tests/closed_sites
+
 test-uses: setup .setup/torch .setup/cdi $(GETH) $(COMETBFT) .setup/uses/flower .setup/uses/scikit-learn ## by their guides, on founded clusters: a study with Flower, training with torchrun, GPUs, a node at the edge (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/uses
