@@ -1,6 +1,6 @@
 ## Slow proofs
-# test-all includes test-rest and test-slow.
-PROOFS ?= $(filter-out test-rest test-slow,$(filter test-% fire,$(TARGETS)))
+# test-all includes test-rest and test-slow, and test-closed-sites includes test-closed-sites-kubernetes.
+PROOFS ?= $(filter-out test-rest test-slow test-closed-sites-kubernetes,$(filter test-% fire,$(TARGETS)))
 proofs: ## every test-… target and fire in turn, also after a failure, and a table of the results (hours; PROOFS= names fewer; root)
 	@tests/run-proofs $(PROOFS)
 
@@ -101,10 +101,11 @@ test-founding: setup package-offline .setup/nspawn ## by the manual alone: three
 	@$(PYTEST) -s tests/organisations/test_founding.py
 
 CLOSED_SITES := package-offline .setup/nspawn .setup/squid
-test-closed-sites: setup $(CLOSED_SITES) .setup/uses/flower .setup/uses/scikit-learn ## one founder has port 443 alone, and two only a Squid: they found, run the study, lose proxies and machines, and update (20 minutes, 18 GB of disk; root)
+test-closed-sites: setup $(CLOSED_SITES) .setup/uses/flower .setup/uses/scikit-learn ## one founder has port 443 alone, and two only a Squid: they found, run the study, lose proxies and machines, and update (20 minutes, 18 GB of disk; root). Then test-closed-sites-kubernetes
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@$(BIN)/python -m tests.package.systems 13 13-with-flower
 	@$(PYTEST) -s tests/closed_sites
+	@$(MAKE) --no-print-directory test-closed-sites-kubernetes
 
 test-uses: setup .setup/torch .setup/cdi $(GETH) $(COMETBFT) .setup/uses/flower .setup/uses/scikit-learn ## by their guides, on founded clusters: a study with Flower, training with torchrun, GPUs, a node at the edge (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt

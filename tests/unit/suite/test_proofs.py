@@ -31,7 +31,6 @@ def test_it_goes_on_after_a_failure_and_ends_with_a_table(tmp_path: Path, rows: 
 def test_it_is_given_every_test_target_but_those_that_another_includes() -> None:
     program, *given = subprocess.check_output(["make", "-n", "proofs"], cwd=ROOT, env=ENVIRONMENT, text=True).split()
     assert program == "tests/run-proofs"
-    assert given == [
-        target for target in TARGETS if target.startswith(("test-", "fire")) and target not in ("test-rest", "test-slow")
-    ]
+    included = ("test-rest", "test-slow", "test-closed-sites-kubernetes")
+    assert given == [target for target in TARGETS if target.startswith(("test-", "fire")) and target not in included]
     assert {"test-all", "test-kubernetes"} < set(given)
