@@ -40,7 +40,7 @@ bench-idle-year: setup $(GETH) $(COMETBFT) ## the members' chain: disk and time 
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
 	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard
 
-bench-proxy: setup $(CLOSED_SITES) ## a workload's download and a placement through proxies, beside a cluster without any (a quarter of an hour, 18 GB of disk; OPTIONS=; root)
+bench-proxy: setup $(CLOSED_SITES) ## a workload's download and a placement through proxies, beside a cluster without any (20 minutes, 20 GB of disk; OPTIONS=; root)
 	@$(BIN)/python -m tests.package.systems 13 13-with-flower
 	@$(BIN)/python -m bench.mesh.proxy $(OPTIONS)
 
