@@ -69,10 +69,13 @@ class ReviewedStudy:
         """Runs the program, and returns its results as the site lists them, once the researcher knows that they wait."""
         self.cluster.veil("apply", "-f", str(self.folder / "pod.json"))
         eventually(lambda: "ResultsWaiting" in self.said("why", "marked"), timeout_s=PATIENCE_S, what="the results wait")
-        names = [instance["metadata"]["name"] for instance in self.cluster.get("instances")]
-        (self.instance,) = [name for name in names if name.startswith("marked-")]
+        (self.instance,) = self.instances()
         (result,) = self.results()
         return result
+
+    def instances(self) -> list[str]:
+        listed = self.cluster.get("instances")
+        return [instance["metadata"]["name"] for instance in listed if instance["spec"]["workload"] == "marked"]
 
     def results(self) -> list[dict[str, Any]]:
         return list(json.loads(self.at_site("list", "-o", "json"))["datasets"][0]["results"])
@@ -80,6 +83,7 @@ class ReviewedStudy:
     def delete(self) -> None:
         self.cluster.veil("delete", "pod", "marked", "--ignore-not-found")
         eventually(lambda: not self.results(), timeout_s=PATIENCE_S, what="the results end with their workload")
+        eventually(lambda: not self.instances(), timeout_s=PATIENCE_S, what="its home node has forgotten its Instance")
 
     def said(self, *arguments: str) -> str:
         done = self.cluster.veil(*arguments, check=False)

@@ -32,6 +32,7 @@ REASONS = {
     "one person rotates the keys, and asks no node for consent": "VEIL_KEY_EPOCHS renewal.reason",
     "one administrator's key changes everything at once, without votes or delays": """
         registry.council registry.roles registry.timelock registry.timelockRoles registry.delaySeconds registry.codeOfThisRelease
+        registry.founding registry.timelockCalls
         policy.notice_s""",
     "there are no organisations: any account may register, and all nodes write one namespace": """
         registry.isRestricted node.organisationName namespace.name VEIL_NODE_NAME label.kubernetes.io/hostname

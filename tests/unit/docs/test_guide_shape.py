@@ -19,7 +19,7 @@ READ_BY = {
     "govern-together": "tests/integration/cli/test_how_to_govern_together.py",
     "hold-a-ceremony": "tests/organisations/test_organisations.py",
     "install": "tests/package/test_lifetime.py",
-    "join-from-behind-a-proxy": "tests/proxy/test_tunnel.py",
+    "join-from-behind-a-proxy": "tests/closed_sites/test_closed_sites.py",
     "join-with-a-kubernetes-cluster": "tests/kubernetes/founded/test_invitation.py",
     "keep-a-secret-reserve": "tests/e2e/test_consent.py",
     "look-after-a-node": "tests/integration/cli/test_how_to_first_steps.py",
