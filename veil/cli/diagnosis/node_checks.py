@@ -262,7 +262,12 @@ def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
 def _check_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
     """Warns of members that are reached only through others, and says if all of them depend on one."""
     members = [*others, own] if own else others
-    dial_statuses = {str(node["metadata"]["name"]): _conditions(node).get(_DIALLED, {}).get("status") for node in members}
+    dial_statuses = {}
+    for node in members:
+        dialled = _conditions(node).get(_DIALLED, {})
+        dial_statuses[str(node["metadata"]["name"])] = (
+            "False" if dialled.get("reason") == "NotPublished" else dialled.get("status")
+        )
     in_reach = [name for name, status in dial_statuses.items() if status == "True"]
     relayed = sorted(name for name, status in dial_statuses.items() if status == "False")
     relayed_others = [name for name in relayed if own is None or name != own["metadata"]["name"]]

@@ -7,8 +7,13 @@ from veil.cluster.mesh.ports import Reach
 from veil.node.conditions.health import ConditionVerdict
 
 
-def judge_reachability(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
-    """Returns the verdict of the condition Dialled. ``name`` returns what people call a member."""
+def judge_reachability(reach: Reach, name: Callable[[PeerId], str], *, has_joined: bool = False) -> ConditionVerdict:
+    """Returns the verdict of the condition Dialled. ``name`` returns what people call a member.
+
+    On a machine that ``has_joined`` a founded cluster, its operator has chosen to give no address.
+    """
+    if not reach.published and has_joined:
+        return ConditionVerdict(True, "NotPublished", "this machine only dials out")
     if not reach.published:
         return ConditionVerdict(
             False, "NotPublished", "this node publishes no address, because it listens only for its own machine"

@@ -12,12 +12,13 @@ from veil.node.conditions import checks
 from veil.node.conditions.absence import NodeAbsence
 from veil.node.conditions.disk import DiskCheck
 from veil.node.conditions.funds import Funds
-from veil.node.conditions.health import Condition, NodeHealth
+from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.conditions.reachability import judge_reachability
 from veil.node.conditions.readiness import Readiness
 from veil.node.conditions.standstill import blocks_come, standstill_facts
 from veil.node.epochs.facts import epoch_facts
 from veil.node.events.nodes import NodeEvents
+from veil.node.founding.answers import FILE as FOUNDED
 from veil.node.parts.chain_writers import ChainWriters
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.key_epochs import KeyEpochs
@@ -72,7 +73,7 @@ def make_health(
         ),
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
         Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.check_mesh(state.mesh, peer)),
-        Condition("Dialled", "ByPeers", "ByNobody", lambda: judge_reachability(state.mesh.reach(), state.viewpoint.name_of)),
+        Condition("Dialled", "ByPeers", "ByNobody", lambda: _dialled(local, state)),
         Condition(
             "KeysReady",
             "EpochComplete",
@@ -129,3 +130,8 @@ def make_health(
 def _finality(local: LocalResources, state: ClusterState) -> str:
     """Returns the finality that placements wait for."""
     return state.view.policy().finality or local.settings.finality
+
+
+def _dialled(local: LocalResources, state: ClusterState) -> ConditionVerdict:
+    has_joined = (local.settings.directory / FOUNDED).exists()
+    return judge_reachability(state.mesh.reach(), state.viewpoint.name_of, has_joined=has_joined)

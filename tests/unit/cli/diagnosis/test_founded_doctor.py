@@ -85,7 +85,7 @@ async def test_each_reachable_member_is_tried_and_a_machine_without_any_way_fail
 ) -> None:
     write_answers(directory, replace(MEMBER, address=""))
     await served.server.listen_unix(directory / "api.sock")
-    served.store.put(a_node("lab", HERE, condition("Registered"), condition("Dialled", "False", "NotPublished")))
+    served.store.put(a_node("lab", HERE, condition("Registered"), condition("Dialled", "True", "NotPublished")))
     published = {
         "clinic": ("ByPeers", "/dns/clinic.example/tcp/4001", "/dns/clinic.example/tcp/443/https"),
         "behind-nat": ("ByNobody", "/ip4/10.0.0.7/tcp/4001"),

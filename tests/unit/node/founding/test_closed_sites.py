@@ -15,7 +15,9 @@ from veil.cli.nodes.init import address_settings, settings_text
 from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.mesh.addresses import parse_listen, parse_place, published
 from veil.cluster.mesh.own_address import own_address
+from veil.cluster.mesh.ports import Reach
 from veil.errors import ConfigInvalid
+from veil.node.conditions.reachability import judge_reachability
 from veil.node.founding import stored_proxy
 from veil.node.founding.answers import OperatorAnswers, write_answers
 from veil.node.founding.invitation import line_host, parse_line
@@ -42,6 +44,8 @@ def test_an_address_comes_through_the_settings_and_an_invitation(tmp_path: Path,
 def test_a_machine_without_an_address_publishes_none() -> None:
     (listen,) = address_settings("").values()
     assert published(parse_listen(listen), (), list, local=False) == ()
+    verdicts = [judge_reachability(Reach(published=(), trials=()), str, has_joined=has_joined) for has_joined in (True, False)]
+    assert [(verdict.is_ok, verdict.reason) for verdict in verdicts] == [(True, "NotPublished"), (False, "NotPublished")]
 
 
 @pytest.mark.parametrize("host", ["dns/a@b", "dns/a?b", "dns/a#b", "dns/a\\b", "dns/a:1", "dns/a%2f", "ip6/2001:db8::1%a]b"])

@@ -26,8 +26,6 @@ def for_founders(result: CheckResult, overview: Obj) -> CheckResult:
     """Returns ``result`` with a founder's next step. ``overview`` is the report of `veil status`; empty if it is unknown."""
     if result.level is Level.OK:
         return result
-    if (result.check, result.reason) == ("Dialled", "NotPublished"):
-        return CheckResult(result.check, Level.OK, "NotPublished: this machine only dials out")
     if result.check in _VOTED_ON:
         return result._replace(message=_ROLE.sub(_MAJORITY, result.message), todo=_ROLE.sub(_MAJORITY, result.todo))
     if result.check in _RENEWED_CHECKS or result.reason in _RENEWED_REASONS:
