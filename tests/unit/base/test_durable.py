@@ -22,6 +22,7 @@ RENAMING = {
     "secrecy/ceremony/sealing_keys.py": "creates its draft exclusively, for another user",
     "cluster/chain/devchain.py": "falls back on an older file",
     "cli/nodes/concrete_wheel.py": "moves a folder",
+    "cli/released_results.py": "moves a folder",
     "cli/dev_cluster/access.py": "replaces a link",
     "cluster/mesh/blobs.py": "keeps downloads that run at the same time, or are resumed",
     "host/runtime/containerd/images/volume_files.py": "moves folders",

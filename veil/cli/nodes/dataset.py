@@ -142,7 +142,7 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
         click.echo(dump({"dataset": name, "withdrawn": [approval_fields(entry) for entry in removed]}, output))
 
 
-@dataset.command(short_help="read a run's results, and release or refuse them")
+@dataset.command(short_help="read, release or refuse a run's results")
 @click.argument("name")
 @click.argument("run")
 @click.argument("names", metavar="[FILE]...", nargs=-1)
