@@ -31,7 +31,6 @@ from veil.host.agent.plan.spec import DATASET_GRACE_MAX_S, InstancePlan
 from veil.host.agent.probing.prober import ContainerProber
 from veil.host.agent.restarts import RestartRequests
 from veil.host.agent.status import (
-    OUT_OF_MEMORY,
     ending_status,
     evicted,
     instance_status,
@@ -388,7 +387,7 @@ class InstanceReconciler:
         reports = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
         if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
             reports = tuple(map(without_last_words, reports))
-            cause = cause if cause == OUT_OF_MEMORY else ""  # a runtime's error can quote a path that the program has made
+            cause = ""  # a runtime's error can quote a path that the program has made
             if status.phase in ("Succeeded", "Failed"):
                 is_stopping = any(map(is_running, actual))
                 is_frozen = not is_stopping and await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
