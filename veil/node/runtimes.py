@@ -259,4 +259,5 @@ def _to_served_instance(attached: Attached) -> ServedInstance:
         reach=attached.reach,
         uplink=attached.uplink,
         network=attached.network,
+        link=attached.interface,
     )

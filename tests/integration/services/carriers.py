@@ -69,6 +69,7 @@ class Node:
                 udp_ports=one.datagrams,
                 uplink=one.uplink,
                 network=one.network,
+                link=one.interface,
             )
             for one in attached
         )
@@ -121,6 +122,7 @@ class Node:
             ],
             services=[db],
             peer_addresses=[node.door() for node in nodes] if doors is None else doors,
+            block_numbers=[(node.identity.peer_id, node.block) for node in nodes if node.block is not None],
         )
 
     async def close(self) -> None:

@@ -68,8 +68,8 @@ async def test_an_address_leads_to_its_pod_within_the_namespace_and_its_policies
     for name, end in (("web", web), ("db", db), ("cache", cache), ("stranger", stranger)):
         lan.answer(end, UNLISTED, name)
         lan.answer(end, PORT, name)
-    assert reach(web, DB, UNLISTED).startswith("db ")
-    assert reach(db, WEB, UNLISTED).startswith("web ")
+    assert reach(web, DB, UNLISTED) == f"db {WEB}"
+    assert reach(db, WEB, UNLISTED) == f"web {DB}"
     assert reach(far.wire, STRANGER, PORT).startswith("stranger ")
     assert heard(web, STRANGER) == heard(web, UNUSED) == heard(outsider, DB) == b""
 
@@ -80,7 +80,9 @@ async def test_an_address_leads_to_its_pod_within_the_namespace_and_its_policies
                     client.sendto(address.encode(), (address, UNLISTED))
                     if select.select([server], [], [], 1)[0]:
                         break
-                server.sendto(*server.recvfrom(99))
+                data, sender = server.recvfrom(99)
+                assert sender[0] == WEB
+                server.sendto(data, sender)
                 assert client.recvfrom(99) == (address.encode(), (address, UNLISTED))
 
     places = (("cache", far), ("db", far), ("web", near))

@@ -29,11 +29,15 @@ _PRIVATE_KEY = bytes.fromhex(f"302e 020100 {_ED25519} 0422 0420")
 _KEY_BYTES = 32
 _SIGNATURE_BYTES = 64
 
+_WITH_SOURCES = "veil/2"
+"""If both ends name this protocol (RFC 7301), four bytes with the client's address come before each request. 0.9.0 names none."""
+
 
 def server_context(identity: Identity) -> ssl.SSLContext:
     """Returns the context for the end that accepts connections. The key is in memory alone."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.set_alpn_protocols([_WITH_SOURCES])
     pem = _pem("PRIVATE KEY", _PRIVATE_KEY + identity.seed.reveal()) + _pem("CERTIFICATE", certificate_of(identity))
     file = libc.memfd_create("key")
     try:
@@ -44,13 +48,21 @@ def server_context(identity: Identity) -> ssl.SSLContext:
     return context
 
 
-def client_context() -> ssl.SSLContext:
+def client_context(*, with_sources: bool = False) -> ssl.SSLContext:
     """Returns the context for the end that connects, which then checks :func:`peer_of`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
+    if with_sources:
+        context.set_alpn_protocols([_WITH_SOURCES])
     return context
+
+
+def has_sources(writer: asyncio.StreamWriter) -> bool:
+    """True if the client's address comes before each request on this connection."""
+    tls = writer.get_extra_info("ssl_object")
+    return tls is not None and tls.selected_alpn_protocol() == _WITH_SOURCES
 
 
 def peer_of(writer: asyncio.StreamWriter) -> PeerId | None:

@@ -95,6 +95,8 @@ class ConnectionSource(NamedTuple):
 
     workload: str = ""
     client: str = ""
+    address: str = ""
+    """The Instance's own address. The server sees it, and no rule depends on it."""
 
     @property
     def end(self) -> "End":

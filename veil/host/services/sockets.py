@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from veil.cluster.dialling.address import MachineAddress
 from veil.cluster.dialling.dialler import dial_directly, dial_tunnel
 from veil.cluster.dialling.tunnel import MemberService
+from veil.host.services.client_addresses import PodEnd
 from veil.host.services.relay import LIMIT_BYTES, Stream
 
 CONNECT_S = 2.0
@@ -43,6 +44,19 @@ async def dial(host: str, port: int) -> socket.socket:
     connection = await dial_directly(host, port, answer_s=CONNECT_S)
     notice_silence(connection)
     return connection
+
+
+async def dial_pod(end: PodEnd, port: int, wait_s: float) -> Stream:
+    """Connects to an Instance of this node. Raises OSError, TimeoutError."""
+    connection = end.open(socket.SOCK_STREAM)
+    try:
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        async with asyncio.timeout(wait_s):
+            await asyncio.get_running_loop().sock_connect(connection, (end.host, port))
+    except BaseException:
+        connection.close()
+        raise
+    return await stream(connection)
 
 
 def notice_silence(connection: socket.socket) -> None:

@@ -72,6 +72,8 @@ class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     """The path of its network namespace, if it has an uplink."""
     alias: str = ""
     """Its workload's alias, if the name is hidden."""
+    link: str = ""
+    """The node's end of its link, if the firewall can show it a client's address there."""
 
     @property
     def workload(self) -> str:
@@ -253,6 +255,8 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     (:mod:`veil.host.services.addresses`)."""
     pod_network: str = ""
     """The range of all nodes' Pod addresses; empty for none."""
+    block_numbers: tuple[tuple[bytes, int], ...] = ()
+    """Each member with the number of its block of that range, as the registry has it."""
     gateway: GatewayState = msgspec.field(default_factory=GatewayState)
     """Empty on a machine."""
     tunnel: Tunnel | None = None

@@ -189,6 +189,7 @@ class CarrierSupervisor:
         spaces: Iterable[Space],
         services: Iterable[Service],
         peer_addresses: Iterable[ServiceAddress],
+        block_numbers: Iterable[tuple[PeerId, int]] = (),
     ) -> None:
         """Tells the process how other nodes and services are reached from now on. Blocks. Raises OSError."""
         self._write(
@@ -197,6 +198,7 @@ class CarrierSupervisor:
             spaces=tuple(spaces),
             services=tuple(services),
             doors=tuple(peer_addresses),
+            block_numbers=tuple(sorted(block_numbers)),
         )
 
     def meet(self, meetings: Iterable[Meeting]) -> None:

@@ -182,6 +182,7 @@ class ServiceDirectory:
             spaces=[self._space(name, blocks[name]) for name in names],
             services=services,
             peer_addresses=addresses,
+            block_numbers=[*self._projection.address_blocks().items()],
         )
         self._update_statuses(entrances, self._carrier.host_ports)
         if (

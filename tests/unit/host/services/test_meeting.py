@@ -43,6 +43,7 @@ class Replicas:
 
     async def serve(self, shared: Stream, on_identified: Callable[[PeerId], None] = lambda peer: None) -> None:
         with contextlib.suppress(OSError, EOFError):
+            await shared.reader.readexactly(4)  # the client's address
             size = int.from_bytes(await shared.reader.readexactly(4))
             on_identified(PeerId(await shared.reader.readexactly(size)))
             self.served += 1

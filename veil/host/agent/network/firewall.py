@@ -20,6 +20,7 @@ from veil.host.agent.network.policy_rules import narrowed
 from veil.host.datasets.addresses import DatabaseAddress
 from veil.host.runtime.ports import PortMapping
 from veil.host.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
+from veil.host.services.client_addresses import STAND_INS
 from veil.host.services.policies import Policies
 from veil.host.services.state import SiteLimit, Uplink
 
@@ -161,9 +162,11 @@ chain from_outside {
 chain from_node {
   type nat hook output priority -100; policy accept;
   fib daddr type local jump published
+$to_server
 }
 chain way_out {
   type nat hook postrouting priority srcnat; policy accept;
+$from_client
   ip saddr $subnets ip daddr != $subnets masquerade
   ip saddr { $listed, 127.0.0.0/8 } ip daddr $subnets ct status dnat masquerade  # who asks itself, and who asks 127.0.0.1
 }
@@ -202,7 +205,10 @@ def rules(
     on_closed(narrow.closed)
     closed = collapse_addresses([*CLOSED, *subnets, *filter(is_lan, lans)])
     limited = list(_limited(instances))
+    to_server, from_client = _client_addresses(instances, pods.network, gateway_of(subnet))
     return RULES.substitute(
+        to_server=to_server,
+        from_client=from_client,
         subnets=_set(subnets),
         listed=", ".join(map(str, subnets)),
         other_nodes="\n".join(_to_other_nodes(pods.network, subnets, allowed)) if pods.network else "",
@@ -231,6 +237,18 @@ def _to_other_nodes(network: IPv4Network, subnets: Iterable[IPv4Network], allowe
     """Leads the Pod network into the carrier, apart from machines in it that the operator has opened to its own namespaces."""
     yield from (f"  ip saddr @own {_allow(to).strip()}" for to in allowed if to.network.subnet_of(network))
     yield f"  ip daddr {network} ip daddr != {_set(subnets)} meta l4proto {{ tcp, udp }} redirect to :{SERVICES_PORT}"
+
+
+def _client_addresses(instances: Iterable[Attached], network: IPv4Network | None, gateway: IPv4Address) -> tuple[str, str]:
+    """Returns the two rules that translate a stand-in of the carrier (:mod:`veil.host.services.client_addresses`)."""
+    servers = [f'"{instance.interface}" : {instance.address}' for instance in instances if instance.interface]
+    if network is None or not servers:
+        return "", ""
+    client = f"ct original ip daddr & {network.hostmask} | {network.network_address}"
+    return (
+        f"  ip daddr {STAND_INS} meta skuid 0 dnat ip to oifname map {_set(servers)}",
+        f"  oifname @links ip saddr {gateway} ct status dnat ct original ip daddr {STAND_INS} snat ip to {client}",
+    )
 
 
 def _limited(instances: Sequence[Attached]) -> Iterator[LimitedLink]:

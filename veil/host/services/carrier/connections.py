@@ -12,12 +12,13 @@ import logging
 import time
 from collections import defaultdict
 from collections.abc import Callable
+from ipaddress import IPv4Address
 
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, PeerId
 from veil.errors import DeadlineExceeded
-from veil.host.services.encryption import client_context, peer_of
+from veil.host.services.encryption import client_context, has_sources, peer_of
 from veil.host.services.meeting import COMES, Meetings, greeting
 from veil.host.services.relay import Failed, Stream
 from veil.host.services.sockets import CONNECT_S, NO, YES, dial, stream
@@ -52,7 +53,7 @@ class Connections:
     def __init__(self, address_of: Callable[[PeerId], ServiceAddress | None], meetings: Meetings) -> None:
         self._address_of = address_of
         self._meetings = meetings
-        self._context = client_context()
+        self._context = client_context(with_sources=True)
         self._pools: dict[PeerId, list[tuple[Stream, float]]] = {}
         self._gates: defaultdict[PeerId, NamespaceSlots] = defaultdict(lambda: NamespaceSlots(HANDSHAKES_MAX, "the handshake"))
         self._away: dict[PeerId, asyncio.Task[None]] = {}
@@ -61,14 +62,14 @@ class Connections:
         """True if the node's machine has stopped answering."""
         return peer in self._away
 
-    async def open(self, peer: PeerId, asked: bytes, namespace_id: NamespaceId) -> Stream:
+    async def open(self, peer: PeerId, asked: bytes, namespace_id: NamespaceId, source: str = "") -> Stream:
         """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen or AddressOpen.
 
-        Raises OSError, EOFError, TimeoutError.
+        ``source`` is the address of the Instance that connects. Raises OSError, EOFError, TimeoutError.
         """
         while (pooled := self._pooled(peer)) is not None:
             try:
-                return await _ask(pooled, asked)
+                return await _ask(pooled, asked, source)
             except ConnectionRefusedError:
                 raise
             except TimeoutError:  # its machine has gone, so all pooled connections are dead
@@ -81,7 +82,7 @@ class Connections:
             async with self._gates[peer].hold(namespace_id, at_most_s=HANDSHAKE_MAX_S):
                 if self.is_away(peer) and not was_away:
                     raise ConnectionError("its machine has just stopped answering")
-                return await _ask(await self._connect(peer), asked)
+                return await _ask(await self._connect(peer), asked, source)
         except (TimeoutError, DeadlineExceeded):
             self._lose(peer)
             raise TimeoutError(NO_ANSWER) from None
@@ -153,14 +154,15 @@ class Connections:
             del self._away[peer]
 
 
-async def _ask(shared: Stream, request: bytes) -> Stream:
+async def _ask(shared: Stream, request: bytes, source: str) -> Stream:
     """Sends a request, and returns ``shared`` once the other end has accepted it. Raises ConnectionRefusedError if it refuses.
 
     Any failure ends the connection: a yes that comes late would leave the replica with a client that never speaks or ends.
     """
     try:
+        before = IPv4Address(source or 0).packed if has_sources(shared.writer) else b""
         async with asyncio.timeout(CONNECT_S):
-            shared.writer.write(len(request).to_bytes(4) + request)
+            shared.writer.write(before + len(request).to_bytes(4) + request)
             answer = await shared.reader.readexactly(1)
     except BaseException:
         shared.abort()

@@ -1,7 +1,7 @@
 """Carries UDP datagrams between Instances and services, or Pods' addresses on other nodes.
 
 Between two nodes they travel on a connection, each in a frame: four bytes that say how many follow, four for the number of its
-flow, and what was sent. All flows from the Instances of one workload here to one port of a replica share a connection. So nothing
+flow, and what was sent. All flows from one Instance here to one port of a replica share a connection. So nothing
 is lost or out of order between the nodes, and a late datagram keeps others waiting. Where a connection is full, datagrams are
 dropped, as a network would.
 
@@ -23,6 +23,7 @@ from veil.errors import VeilError
 from veil.host.services.carrier.connections import Connections
 from veil.host.services.carrier.lookups import AddressGoal, Goal, Lookups, ReplicaPort, Target
 from veil.host.services.carrier.outgoing import AVOIDED_S, Outgoing, in_order
+from veil.host.services.client_addresses import PodEnd
 from veil.host.services.policies import ConnectionSource
 from veil.host.services.relay import Failed, Stream
 
@@ -67,11 +68,12 @@ class FlowDestinations(Protocol):
 
 
 class Sockets:
-    """Keeps one socket for each flow to one port of an Instance of this node. ``host`` returns its address now, or nothing."""
+    """Keeps one socket for each flow to one port of an Instance of this node. ``end`` returns the way to it now, or None."""
 
-    def __init__(self, host: Callable[[], str], port: int, on_datagram: DatagramHandler) -> None:
-        self._host = host
-        self._to = "", port
+    def __init__(self, end: Callable[[], PodEnd | None], port: int, on_datagram: DatagramHandler) -> None:
+        self._find_end = end
+        self._end: PodEnd | None = None
+        self._port = port
         self._look_s = -math.inf
         self._on_datagram = on_datagram
         self._open: dict[int, tuple[socket.socket, float]] = {}
@@ -82,28 +84,31 @@ class Sockets:
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._look_s:
             self._look_s = now_s + ADDRESS_CACHE_S
-            if (host := self._host()) != self._to[0]:
+            if (end := self._find_end()) != self._end:
                 self.close()
-                self._to = host, self._to[1]
-        if not self._to[0]:
+                self._end = end
+        if self._end is None:
             return
-        sock = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
-        self._open[flow] = sock, now_s
         try:
+            sock = self._open.pop(flow)[0] if flow in self._open else self._connect(flow, self._end)
+            self._open[flow] = sock, now_s
             sock.send(data)
         except OSError as error:
-            log.debug("cannot send to %s:%d: %s", *self._to, error.strerror)
+            log.debug("cannot send to %s:%d: %s", self._end.host, self._port, error.strerror)
 
-    def _connect(self, flow: int) -> socket.socket:
+    def _connect(self, flow: int, end: PodEnd) -> socket.socket:
         """Opens a flow's socket. It first closes the silent ones and, at FLOWS_MAX, the one that has been silent for longest."""
         loop = asyncio.get_running_loop()
         for silent in [number for number, (_, used_s) in self._open.items() if loop.time() - used_s > 2 * IDLE_S]:
             self._close(silent)
         if len(self._open) >= FLOWS_MAX:
             self._close(next(iter(self._open)))
-        sock = socket.socket(type=socket.SOCK_DGRAM)
-        sock.setblocking(False)
-        sock.connect(self._to)
+        sock = end.open(socket.SOCK_DGRAM)
+        try:
+            sock.connect((end.host, self._port))
+        except OSError:
+            sock.close()
+            raise
         loop.add_reader(sock, self._read, flow, sock)
         return sock
 
@@ -139,9 +144,9 @@ async def read(stream: Stream, on_datagram: DatagramHandler) -> None:
         on_datagram(int.from_bytes(frame[:HEAD_BYTES]), frame[HEAD_BYTES:])
 
 
-async def answer(stream: Stream, host: Callable[[], str], port: int) -> bool:
+async def answer(stream: Stream, end: Callable[[], PodEnd | None], port: int) -> bool:
     """Carries what another node's Instances send to one of this node. True if the connection can be used again."""
-    sockets = Sockets(host, port, lambda flow, data: write(stream, flow, data))
+    sockets = Sockets(end, port, lambda flow, data: write(stream, flow, data))
     try:
         await read(stream, sockets.send)
         stream.writer.write(_END)
@@ -166,7 +171,7 @@ class _Flow:
 
 
 class _Lane:
-    """Carries the flows of one workload to one port of a replica."""
+    """Carries the flows of one Instance to one port of a replica."""
 
     def __init__(self, target: Target, source: ConnectionSource) -> None:
         self.target = target
@@ -323,12 +328,13 @@ class Datagrams(asyncio.DatagramProtocol):
         lookups = self._lookups()
         if isinstance(target, ReplicaPort) and target.peer == self._me:
 
-            def host() -> str:
-                return self._lookups().here(target.key, target.port, "UDP", goal.source)
+            def end() -> PodEnd | None:
+                present = self._lookups()
+                return present.end_of(present.here(target.key, target.port, "UDP", goal.source), goal.source.address)
 
-            if not host():
+            if end() is None:
                 raise ConnectionError("the replica has left this node")
-            sockets = Sockets(host, target.port, on_datagram)
+            sockets = Sockets(end, target.port, on_datagram)
             lane.send = sockets.send
             lane.end = sockets.close
             return lane

@@ -8,7 +8,8 @@ from typing import NamedTuple
 from veil.base.types import Generation, NamespaceId, ObjectId, PeerId, ReplicaKey
 from veil.host.services.carrier.names import Names
 from veil.host.services.carrier.pod_records import PodDns
-from veil.host.services.pod_addresses import block_around
+from veil.host.services.client_addresses import PodEnd, pod_end
+from veil.host.services.pod_addresses import block_around, block_at
 from veil.host.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
 from veil.host.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, SiteLimit, Space
 from veil.model.wire.aliases import is_alias
@@ -180,6 +181,7 @@ class Lookups:
         self._spaces = {space.id: space for space in state.spaces}
         self._open = frozenset(space.name for space in state.spaces if space.open)
         self._peer_addresses = {peer_address.peer: peer_address for peer_address in state.doors}
+        self._block_numbers = dict(state.block_numbers)
         self._goals = dict(_goals(state))
         self._pod_network = IPv4Network(state.pod_network) if state.pod_network else None
 
@@ -202,7 +204,9 @@ class Lookups:
         if not (goal.service.hears(protocol, port) or asker.namespace in self._open):
             return None
         goal = goal._replace(
-            source=ConnectionSource(asker.workload), policies=self._policies_in(asker.namespace), reach=asker.reach
+            source=ConnectionSource(asker.workload, address=asker.address),
+            policies=self._policies_in(asker.namespace),
+            reach=asker.reach,
         )
         return None if goal.is_barred(port, protocol) else goal
 
@@ -215,7 +219,7 @@ class Lookups:
             return None
         space = self.space(namespace_id(asker.namespace))
         peer = space.blocks.get(str(block_around(address))) if space is not None else None
-        source = ConnectionSource(asker.workload)
+        source = ConnectionSource(asker.workload, address=asker.address)
         policies = self._policies_in(asker.namespace)
         return AddressGoal(asker.namespace, address, PeerId(peer) if peer else None, source, policies)
 
@@ -256,6 +260,17 @@ class Lookups:
         """
         instance = self._served.get(key.text)
         return self._address_if_open(instance, port, protocol, source) if instance is not None else ""
+
+    def end_of(self, address: str, client: str) -> PodEnd | None:
+        """Returns how to reach the Instance here that has ``address``, so that it sees ``client``; None if there is none."""
+        instance = self.asker(address)
+        return pod_end(address, instance.link, client, self._pod_network) if instance is not None else None
+
+    def client_of(self, peer: PeerId, claimed: IPv4Address) -> str:
+        """Returns the address from which ``peer`` says that a connection comes, if it is of that node's block; else nothing."""
+        number = self._block_numbers.get(peer)
+        is_its_own = self._pod_network is not None and number is not None and claimed in block_at(self._pod_network, number)
+        return str(claimed) if is_its_own else ""
 
     def addressed(self, asked: AddressOpen, peer: PeerId) -> str:
         """Returns the address that ``peer`` asks for, if a Pod of that namespace has it and both ends' policies allow it."""

@@ -19,8 +19,8 @@ from veil.errors import VeilError
 from veil.host.services.carrier.connections import Connections
 from veil.host.services.carrier.lookups import AddressGoal, Goal, HostPort, Lookups, ReplicaPort, Target
 from veil.host.services.policies import ConnectionSource
-from veil.host.services.relay import LIMIT_BYTES, Failed, RelayOutcome, Stream, carry, join
-from veil.host.services.sockets import CONNECT_S
+from veil.host.services.relay import Failed, RelayOutcome, Stream, carry, join
+from veil.host.services.sockets import CONNECT_S, dial_pod
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.network_policies import Protocol
 from veil.model.wire.peers.services import AddressOpen, ServiceOpen
@@ -109,7 +109,11 @@ class Outgoing:
         lookups = self._lookups()
         try:
             if isinstance(target, ReplicaPort) and target.peer == self._identity.peer_id:
-                outcome = await join(program, await _dial(lookups.here(target.key, target.port, "TCP", goal.source), target.port))
+                if (
+                    end := lookups.end_of(lookups.here(target.key, target.port, "TCP", goal.source), goal.source.address)
+                ) is None:
+                    raise ConnectionError("the replica has left this node")
+                outcome = await join(program, await dial_pod(end, target.port, CONNECT_S))
             else:
                 shared = await self.open_at(lookups, target, goal.source)
                 outcome = await carry(program, shared)
@@ -132,7 +136,7 @@ class Outgoing:
             raise ConnectionError("no home node has issued a ticket yet")
         request = _request(target, source, protocol, decode(space.ticket, Signed))
         signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), request))
-        return await self._connections.open(target.peer, signed, target.namespace_id)
+        return await self._connections.open(target.peer, signed, target.namespace_id, source.address)
 
 
 def _request(target: Target, source: ConnectionSource, protocol: Protocol, ticket: Signed) -> ServiceOpen | AddressOpen:
@@ -181,10 +185,3 @@ def original_destination(connection: socket.socket) -> tuple[str, int]:
         return "", 0
     port, address = struct.unpack("!2xH4s8x", packed)
     return socket.inet_ntoa(address), port
-
-
-async def _dial(host: str, port: int) -> Stream:
-    if not host:
-        raise ConnectionError("the replica has left this node")
-    async with asyncio.timeout(CONNECT_S):
-        return Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))  # noqa: TID251 - an Instance here

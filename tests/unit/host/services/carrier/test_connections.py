@@ -45,6 +45,7 @@ class Far:
         self.begun += 1
         with contextlib.suppress(OSError, EOFError, asyncio.CancelledError):
             while True:
+                await reader.readexactly(4)  # the client's address
                 await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
                 self.asked.set()
                 if not self.silent:

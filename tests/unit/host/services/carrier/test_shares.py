@@ -17,7 +17,7 @@ PEER = PeerId(bytes(32))
 def saying(data: bytes) -> Stream:
     reader = asyncio.StreamReader()
     reader.feed_data(data)
-    return Stream(reader, Mock(get_extra_info=lambda name: ("peer",)))
+    return Stream(reader, Mock(get_extra_info={"peername": ("peer",)}.get))
 
 
 async def test_a_handshake_does_not_queue_behind_those_of_another_namespace(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -35,7 +35,7 @@ async def test_a_namespace_gets_its_share_of_incoming_connections_and_gives_them
     monkeypatch.setattr(incoming, "CONNECTIONS_MAX", 3)
     monkeypatch.setattr(incoming, "answer", lambda *asked: asyncio.sleep(1, False))
     node = incoming.Incoming(Mock(), Mock())
-    monkeypatch.setattr(node, "_admit", lambda namespace, on_identified: (namespace, lambda: "instance", 53, "UDP"))
+    monkeypatch.setattr(node, "_admit", lambda namespace, *_: incoming._Admitted(namespace, lambda: "instance", 53, "UDP"))
     for _ in range(2):
         streams = [saying(b"\0\0\0\1" + namespace.encode()) for namespace in "aaabc"]
         await asyncio.gather(*map(node.serve, streams))
