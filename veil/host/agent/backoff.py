@@ -26,6 +26,10 @@ CLOCK_MARGIN_S = 2.0
 NODE_SHUTDOWN = "NodeShutdown"
 """A run ends for this reason when its machine shuts down."""
 
+START_ERROR = "StartError"
+NOT_STARTED_CODE = 128
+"""A start that the runtime refuses counts as a run that has ended for this reason and with this code, as in Kubernetes."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class History:
@@ -54,6 +58,11 @@ class History:
         """True if a shutdown ended the last run. That is no failure: the next one begins at once, and is not counted."""
         return self.has_ended and self.end.reason == NODE_SHUTDOWN
 
+    @property
+    def did_not_start(self) -> bool:
+        """True if the runtime has refused the last start."""
+        return self.has_ended and self.end.reason == START_ERROR
+
 
 def history_in(row: RestartRow) -> History:
     """Returns what a row of the journal says."""
@@ -63,6 +72,11 @@ def history_in(row: RestartRow) -> History:
 def first_start(history: History, now_s: float) -> History:
     """Returns the history after a start that is no restart."""
     return replace(history, last_s=now_s)
+
+
+def failed_start(history: History, now_s: float) -> History:
+    """Returns the history after the runtime has refused the last start."""
+    return replace(history, end=RunEnd(START_ERROR, NOT_STARTED_CODE, history.last_s, now_s))
 
 
 def restarted(history: History, *, ended_s: float, now_s: float) -> History:

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from veil.base.durable import replace_file
 from veil.base.types import Clock
+from veil.host.agent.backoff import NOT_STARTED_CODE
 from veil.host.datasets.record import DatasetRecord, RecordEntry, RecordEvent
 from veil.host.datasets.results import HeldResults
 from veil.host.runtime.ports import Container, ContainerState
@@ -150,13 +151,18 @@ def _ending(run: OpenRun, container: Container | None, why: str) -> str:
     """Returns how a run has ended; empty while it goes on."""
     if container is not None and container.state is ContainerState.RUNNING:
         return ""
-    if container is not None and (container.state is ContainerState.CREATED or container.finished_s == run.finished_s > 0):
+    if container is not None and _did_not_start(run, container):
         return "It could not be started."
     if why:
         return f"The node stopped it: {why}."
     if container is None or container.exit_code is None:
         return "It was removed, or the machine restarted; its exit code is unknown."
     return f"It failed or was stopped (exit code {container.exit_code})." if container.exit_code else "It finished (exit code 0)."
+
+
+def _did_not_start(run: OpenRun, container: Container) -> bool:
+    was_refused = container.exit_code == NOT_STARTED_CODE and not container.started_s
+    return was_refused or container.state is ContainerState.CREATED or container.finished_s == run.finished_s > 0
 
 
 def _read(path: Path) -> DatasetUse:

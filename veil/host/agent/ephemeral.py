@@ -13,7 +13,7 @@ from pathlib import Path
 from veil.base.types import Obj, ReplicaKey
 from veil.errors import AlreadyExists, Conflict, InvalidInput, LimitExceeded, StorageUnavailable
 from veil.host.agent.assignments import Assignments, Plans
-from veil.host.agent.backoff import History
+from veil.host.agent.backoff import NOT_STARTED_CODE, History
 from veil.host.agent.decisions import ENDED, Action, Decision, Verb, is_running
 from veil.host.agent.ends import UNSEEN, UNSEEN_CODE, last_end, reported_end
 from veil.host.agent.executor import AgentParts, Executor
@@ -27,9 +27,6 @@ from veil.model.wire.peers.containers import CONTAINERS_MAX, ContainerReport
 
 EPHEMERAL_AT_ONCE = 4
 """How many may wait or run in one Instance. The node has reserved nothing for them."""
-
-NOT_STARTED_CODE = 128
-"""Kubernetes shows this exit code for a container that could not start."""
 
 _WHY_MAX_BYTES = 400
 

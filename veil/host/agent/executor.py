@@ -14,7 +14,7 @@ from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.outbound.routes import ROUTES, own_address
 from veil.base.types import Clock, ReplicaKey
 from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
-from veil.host.agent.backoff import History, first_start, history_in, restarted
+from veil.host.agent.backoff import History, failed_start, first_start, history_in, restarted
 from veil.host.agent.containers import Containers
 from veil.host.agent.dataset_guard import DatasetGuard
 from veil.host.agent.decisions import Action, Decision, Verb, before_start, is_running
@@ -41,7 +41,7 @@ from veil.host.agent.status import (
     RUNTIME_CLASS_UNAVAILABLE,
     VOLUME_UNAVAILABLE,
 )
-from veil.host.agent.troubles import Troubles
+from veil.host.agent.troubles import Troubles, says_disk_is_full
 from veil.host.agent.volumes.directories import VolumeKind, Volumes
 from veil.host.runtime.images.reference import parse_reference
 from veil.host.runtime.ports import ContainerSpec, JoiningRuntime, Runtime
@@ -198,10 +198,19 @@ class Executor:
         await self._provide_pause(key, planned.spec)
         await self._put_log_aside(key, action)
         self._remember_start(key, action)
-        async with self._starts.hold(key.namespace_id, at_most_s=START_MAX_S):
-            await self._containers.start(action.id)
+        await self._start(key, plan, action)
         self._troubles.over(key, planned.name)
         return True
+
+    async def _start(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> None:
+        """Starts a container. A refusal counts as one of its runs, unless the node's disk is full."""
+        try:
+            async with self._starts.hold(key.namespace_id, at_most_s=START_MAX_S):
+                await self._containers.start(action.id)
+        except ContainerFailed as error:
+            if not says_disk_is_full(error) and not await self._is_disk_full(plan, error):
+                self.remember(key, action.container, failed_start(self.history(key, action.container), self._clock.now_s()))
+            raise
 
     async def _provide_pause(self, key: ReplicaKey, joining: ContainerSpec) -> None:
         """Starts the container that holds the Instance's process namespace, if ``joining`` needs it and it does not run."""
@@ -371,8 +380,8 @@ class Executor:
 
     async def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
         """Puts the last run's log aside, once: a start that is repeated because it failed or went unseen has no output yet."""
-        started_s = self.history(key, action.container).last_s
-        if action.verb is Verb.RESTART and not started_s >= action.ended_s > 0:
+        history = self.history(key, action.container)
+        if action.verb is Verb.RESTART and not history.did_not_start and not history.last_s >= action.ended_s > 0:
             await asyncio.to_thread(self._logs.put_aside, key.text, action.container)
 
     def began_s(self, key: ReplicaKey) -> float:

@@ -259,6 +259,8 @@ class _ContainerFacts:
     def end(self) -> str:
         """Says how the container's last run ended, as a sentence without its full stop."""
         code = self.container.exit_code if self.container is not None else None
+        if self.history.did_not_start:
+            return f"{self.name} could not be started"
         if self.health.failed is not None:
             return f"{self.name} was stopped because its {self.health.failed.words} failed"
         return f"{self.name} ended with exit code {code}" if code is not None else f"{self.name} ended"
@@ -266,6 +268,8 @@ class _ContainerFacts:
     @property
     def cause_of_end(self) -> str:
         """Returns what the readers of its logs learn beyond :attr:`end`."""
+        if self.history.did_not_start:
+            return self.trouble.said if self.trouble is not None else ""
         is_killed = self.health.failed is None and self.history.has_ended and self.history.end.reason == OOM_KILLED
         return OUT_OF_MEMORY if is_killed else ""
 

@@ -12,7 +12,7 @@ from veil.host.agent.status import CONTAINER_ERROR, DISK_PRESSURE, IMAGE_PULL
 log = logging.getLogger(__name__)
 
 
-def _disk_is_full(error: VeilError | OSError) -> bool:
+def says_disk_is_full(error: VeilError | OSError) -> bool:
     """True if the error says that the disk is full. containerd has no code of its own for it."""
     if isinstance(error, OSError):
         return error.errno == errno.ENOSPC
@@ -50,7 +50,7 @@ class Troubles:
         )
         before = self._by_key.get(key, {}).get(container)
         status_reason = IMAGE_PULL if lacks_image else CONTAINER_ERROR
-        if disk_full or _disk_is_full(error):
+        if disk_full or says_disk_is_full(error):
             status_reason = DISK_PRESSURE
             message = f"container {container} waits: the node's disk is full"
             detail = ""

@@ -132,7 +132,7 @@ async def test_the_search_catches_a_guard_that_lets_the_log_out(
 async def test_a_runtimes_error_stays_at_the_site(hospital: Hospital, host: Host) -> None:
     host.machine.fail_next("start", ContainerFailed(f"mkdir /tmp/{MARKER}: not a directory"), times=9)
     host.want(hospital.study(CONTAINER, **TEMPLATE))
-    await host.until(lambda: host.status().reason == "ContainerError", 60)
+    await host.until(lambda: host.status().phase == "Failed", 60)
     assert await leaks(host) == []
 
 

@@ -510,6 +510,7 @@ async def test_random_changes_end_at_what_is_desired(host: Any, seed: int) -> No
 @pytest.mark.long
 async def test_an_agent_with_a_broken_queue_is_caught(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("veil.host.agent.agent.WorkQueue", Unserialised)
+    monkeypatch.setattr("veil.host.agent.agent.Agent._working_on", lambda agent, instance: contextlib.nullcontext())
     await host.restart_agent()
     with pytest.raises(AssertionError, match="at once"):
         await random_changes(host, 1)
