@@ -16,6 +16,12 @@ CAPABILITIES = (
 )
 """Common images need these to drop from root to their own user. MKNOD, NET_RAW, SETFCAP and AUDIT_WRITE are left out."""
 
+NET_RAW = "CAP_NET_RAW"
+"""Debian's `ping` has this file capability, and cannot start unless it is in the bounding set.
+
+No process gets it by that, also none of root: with no_new_privs, an execve(2) adds nothing to the permitted set.
+"""
+
 MAX_HOSTNAME_CHARS = 63
 
 OOM_SCORE = 1000
@@ -26,6 +32,13 @@ it kills containers before the machine's own processes.
 """
 
 OOM_SCORE_LEAST = 100
+
+OOM_SCORE_OF_A_LIMIT = 500
+"""A limit lowers the score by this much.
+
+The kernel judges single processes. Without this lead, a container that is above its request with many small ones would have one
+killed that keeps to its limit.
+"""
 
 OPEN_TO_ALL_USERS = {"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
 """In a network of its own a container's plain user may listen on port 80 and ping, as with Docker and Kubernetes."""
@@ -55,13 +68,15 @@ def cpu_shares(cpu_milli: int) -> int:
     return max(MIN_CPU_SHARES, (cpu_milli or UNNAMED_CPU_MILLI) * 1024 // 1000)
 
 
-def oom_score(memory_bytes: int, room_bytes: int = 0) -> int:
-    """Returns the OOM score. A container that stays within its memory is killed after those that request none.
+def oom_score(limit_bytes: int, request_bytes: int = 0, room_bytes: int = 0) -> int:
+    """Returns the OOM score of a container with a limit of memory, or with a request alone.
 
-    ``room_bytes`` is the memory of its group; 0 for the machine's.
+    The score and a process's use add up to OOM_SCORE when it uses just the request. So the kernel kills the process that is
+    furthest above its container's request. ``room_bytes`` is the memory of the container's group; 0 for the machine's.
     """
     machine_bytes = room_bytes or os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    return max(OOM_SCORE_LEAST, OOM_SCORE - -(-OOM_SCORE * memory_bytes // machine_bytes))
+    thousandths = -(-OOM_SCORE * (limit_bytes or request_bytes) // machine_bytes)
+    return max(OOM_SCORE_LEAST, OOM_SCORE - thousandths - (OOM_SCORE_OF_A_LIMIT if limit_bytes else 0))
 
 
 VISIBLE_GPUS = "NVIDIA_VISIBLE_DEVICES"

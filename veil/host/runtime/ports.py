@@ -74,6 +74,9 @@ class ContainerSpec:
     """What the container is called inside; its id when empty."""
     cpu_milli: int = 0
     memory_bytes: int = 0
+    cpu_request_milli: int = 0
+    memory_request_bytes: int = 0
+    """What is reserved for it where it has no limit. It may use more, and is then the first to yield."""
     pids: int = 0
     network: str = "none"
     """``none`` (loopback only), ``host``, a network namespace's path, or BRIDGE (ContainerFailed where a driver has none)."""
@@ -100,6 +103,8 @@ class ContainerSpec:
     """True if the driver is to refuse (ContainerFailed) what would run as root."""
     capabilities: Sequence[str] | None = None
     """The container keeps these of CAPABILITIES; None for all."""
+    drops_net_raw: bool = False
+    """True if NET_RAW is also missing in its bounding set, so that a program with that file capability cannot start."""
     read_only_root: bool = False
     layer: Path | None = None
     """The directory for what it writes to its root, which the caller counts and removes. Only containerd's overlayfs has it."""

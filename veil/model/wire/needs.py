@@ -54,7 +54,7 @@ class Feature(StrEnum):
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
-    """Holds what a node reserves for one container, which is also the most that the container gets."""
+    """Holds what a node reserves for one container: its limit, or else its request."""
 
     cpu_milli: UInt = 0
     memory_bytes: UInt = 0

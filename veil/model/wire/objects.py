@@ -302,7 +302,7 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     surplus_bytes: UInt = 0
     """Memory that the released form counts and no container gets. The demand was encrypted with it, and winners check that."""
     written: dict[str, dict[str, dict[str, str]]] = {}
-    """The requests and limits of each container and init container, as their author wrote them. They are only shown."""
+    """The requests and limits of each container and init container, as their author wrote them."""
     aliases: dict[str, str] = {}
     """The aliases that a replica's node needs (:mod:`.wire.aliases`), where the template is public and cannot hold them."""
     filler: bytes = b""

@@ -30,6 +30,7 @@ def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
         volumes_home=nowhere,
         network_home=nowhere,
         claims_home=Path(home_name(desired.key.object_id, desired.uid, desired.line)),
+        requests_are_limits=True,  # no cgroup holds all guests together, and a LimitRange would fill in a limit below the request
     )
     with_assumed = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
     plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=with_assumed)), surroundings)

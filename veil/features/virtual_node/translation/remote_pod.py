@@ -18,7 +18,7 @@ from veil.model.kube_rules.pod_names import NDOTS, host_name, searched_domains
 from veil.model.kube_rules.quantity import amount
 
 TOKEN_CPU = Fraction(1, 10)
-"""A CPU request up to this size, without a limit, is dropped. Charts mean no limit by it, but a host would make it one."""
+"""A CPU request up to this size, without a limit, is dropped. A host of 0.9.0 or in Kubernetes would make it a limit."""
 
 _SCHEDULER_FIELDS = {"affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"}
 _SCHEDULER_FIELDS |= {"runtimeClassName", "schedulerName", "schedulingGates", "tolerations", "topologySpreadConstraints", "os"}

@@ -75,7 +75,7 @@ def parts_of(measured: Iterable[tuple[InstancePlan, Held]]) -> list[DiskPart]:
 
 def requested_bytes(plan: InstancePlan) -> int:
     """Returns how much disk was promised to an Instance."""
-    return sum(planned.disk_bytes for planned in plan.lasting)
+    return sum(planned.disk_bytes or planned.disk_request_bytes for planned in plan.lasting)
 
 
 def excess(plan: InstancePlan, held: Held) -> str:

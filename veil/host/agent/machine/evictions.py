@@ -286,5 +286,6 @@ async def _excess_use(runtime: Runtime, plan: InstancePlan, pressure: Pressure) 
             stats = await runtime.stats(planned.spec.id)
         except (ContainerFailed, NotFound):  # it does not run
             continue
-        taken += stats.pids if pressure is Pressure.PIDS else max(0, stats.memory_bytes - planned.spec.memory_bytes)
+        reserved_bytes = planned.spec.memory_bytes or planned.spec.memory_request_bytes
+        taken += stats.pids if pressure is Pressure.PIDS else max(0, stats.memory_bytes - reserved_bytes)
     return taken

@@ -1,6 +1,6 @@
 """Tells a program what its container asked for (``resourceFieldRef``): rounded up, in the unit that it names.
 
-Where the container asked for nothing, the answer is what the machine has, as in Kubernetes. For a guest it is the share.
+Where the container has no limit, the answer is what the machine has, as in Kubernetes. For a guest it is the share.
 """
 
 import os
@@ -26,6 +26,8 @@ def resolve(
     figures: Mapping[str, ContainerResources],
     share: Figures | None = None,
     written: Obj | None = None,
+    *,
+    limits: Mapping[str, ContainerResources],
 ) -> dict[str, str]:
     """Returns the answers to all references in ``values``, by their names. ``own`` is the container that has them.
 
@@ -41,7 +43,7 @@ def resolve(
     )
     answers = {}
     for name, resource, divisor, container in (match for value in values for match in _ASKED.findall(value)):
-        reserved = figures.get(container or own, ContainerResources())
+        reserved = (limits if name.startswith("limits.") else figures).get(container or own, ContainerResources())
         if resource == "cpu":
             amount = reserved.cpu_milli or machine.cpu_milli
             unit = parse_cpu(divisor)

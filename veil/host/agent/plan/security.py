@@ -29,6 +29,7 @@ class Security(NamedTuple):
     groups: tuple[int, ...]
     not_root: bool
     capabilities: tuple[str, ...] | None
+    drops_net_raw: bool
 
 
 def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Security:
@@ -45,7 +46,9 @@ def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Se
     groups = [int(group) for group in pod_wide.get("supplementalGroups") or ()]
     if "fsGroup" in pod_wide:
         groups.append(int(pod_wide["fsGroup"]))
-    return Security(user, tuple(groups), bool(merged.get("runAsNonRoot", False)), _capabilities(own.get("capabilities") or {}))
+    capabilities = own.get("capabilities") or {}
+    drops_net_raw = not {"ALL", "NET_RAW"}.isdisjoint(capabilities.get("drop") or ())
+    return Security(user, tuple(groups), bool(merged.get("runAsNonRoot", False)), _capabilities(capabilities), drops_net_raw)
 
 
 def sysctls_of(template: Mapping[str, Any]) -> dict[str, str]:

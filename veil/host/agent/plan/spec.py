@@ -65,6 +65,8 @@ class Planned:
     """The digest of all that the container is made from: with another one it has to be replaced."""
     disk_bytes: int = 0
     """What it may hold of the node's disk; 0 = no limit."""
+    disk_request_bytes: int = 0
+    """What is reserved for it where it has no limit."""
     gpus: GpuRequest | None = None
     pull: PullPolicy | None = None
     """The template's imagePullPolicy; None where it has none."""
@@ -114,7 +116,7 @@ class InstancePlan:
     own: bool = False
     """True if it is of a namespace of this node's operator."""
     memory_bytes: int = 0
-    """What all containers may use together; 0 = no limit."""
+    """What is reserved for all containers together; 0 if one of them names no memory."""
     disk_bytes: int = 0
     """What all containers and volumes may hold of the node's disk together; 0 = no limit."""
     logins: Logins = Logins()
@@ -180,6 +182,8 @@ class Surroundings:
     """Returns where the node has mounted an NFS export, or None."""
     share: Figures | None = None
     """What stands for the machine if the Instance is a guest of a node with a share."""
+    requests_are_limits: bool = False
+    """True if no container can use more than is reserved for it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -191,10 +195,12 @@ class _Shared:
     grace_s: int
     runtime_class: RuntimeClass | None
     """The class that the template asks for; None if the node does not offer it."""
-    limits: Mapping[str, ContainerResources]
-    """The limits of containers and sidecars, by name."""
-    init_limits: ContainerResources
-    """An init container that is no sidecar may use what the containers have together, because it runs before them."""
+    reserved: Mapping[str, ContainerResources]
+    """What is reserved for containers and sidecars, by name."""
+    init_reserved: ContainerResources
+    """An init container that is no sidecar has what is reserved for the containers together, because it runs before them."""
+    digested_volumes: Any
+    """The template's volumes as a container's digest has them: a file about a missing limit holds the request there."""
     volumes: Mapping[str, Volume]
     variables: InstanceVariables
     network: Network | None
@@ -236,14 +242,16 @@ def plan_instance(desired: DesiredInstance, surroundings: Surroundings) -> Insta
 
 def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
     _check_names(desired, desired.spec["containers"], desired.spec.get("initContainers") or [])
-    variables = InstanceVariables(desired, names_of(desired), surroundings.node, surroundings.share)
+    variables = InstanceVariables(
+        desired, names_of(desired), surroundings.node, surroundings.share, surroundings.requests_are_limits
+    )
     template = variables.filled_template()
     containers = template["containers"]
     inits = template.get("initContainers") or []
     shared = _shared(replace(desired, spec=template), surroundings, variables)
     mounted = {str(mount["name"]) for container in (*containers, *inits) for mount in container.get("volumeMounts") or ()}
     secrets = [shared.volumes[str(secret["name"])] for secret in template.get("imagePullSecrets") or ()]
-    total = _total(list(shared.limits.values()))
+    limits = [variables.limits_of(name, reserved) for name, reserved in shared.reserved.items()]
     planned_inits = [_planned(init, shared) for init in inits]
     return InstancePlan(
         policy=RestartPolicy(template.get("restartPolicy", RestartPolicy.ALWAYS)),
@@ -261,8 +269,8 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
         host_pid=bool(template.get("hostPID", False)),
         host_ipc=bool(template.get("hostIPC", False)),
         own=desired.own,
-        memory_bytes=total.memory_bytes,
-        disk_bytes=total.disk_bytes,
+        memory_bytes=_total(list(shared.reserved.values())).memory_bytes,
+        disk_bytes=_total(limits).disk_bytes,
         logins=Logins(tuple(map(_login_file, secrets))),
         missing_class=class_of(template) if shared.runtime_class is None else "",
         datasets=datasets_of(template),
@@ -283,7 +291,7 @@ def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any
 def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: InstanceVariables) -> _Shared:
     template = desired.spec
     requested = desired.resources.containers
-    limits = {
+    reserved = {
         str(container["name"]): requested.get(str(container["name"]), ContainerResources()) for container in lasting(template)
     }
     volumes = volumes_of(
@@ -315,8 +323,9 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: Ins
         surroundings=surroundings,
         grace_s=min(grace_max_s, max(0, int(template.get("terminationGracePeriodSeconds", GRACE_DEFAULT_S)))),
         runtime_class=surroundings.classes.find(class_of(template)),
-        limits=limits,
-        init_limits=_total([limits[str(container["name"])] for container in template["containers"]]),
+        reserved=reserved,
+        init_reserved=_total([reserved[str(container["name"])] for container in template["containers"]]),
+        digested_volumes=replace(variables, requests_are_limits=True).filled_volumes(),
         volumes=volumes,
         variables=variables,
         network=network,
@@ -344,7 +353,7 @@ def _total(limits: list[ContainerResources]) -> ContainerResources:
     )
 
 
-def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _Shared) -> str:
+def _digest(container: Mapping[str, Any], reserved: ContainerResources, shared: _Shared) -> str:
     """Returns the digest of what a container is made from. The agent replaces a container whose label has another one.
 
     Running containers carry the digest over an update of Veil, so the same template must give the same bytes for good. Hence the
@@ -352,14 +361,14 @@ def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _S
     """
     template = shared.desired.spec
     where_set = [
-        template.get("volumes"),
+        shared.digested_volumes,
         "bridge" if shared.network is not None else None,
         template.get("securityContext"),
         f"class {shared.class_name}" if shared.class_name else None,
         "hostPID" if template.get("hostPID") else None,
         "hostIPC" if template.get("hostIPC") else None,
     ]
-    always = [dict(container), bool(template.get("hostNetwork", False)), limits.cpu_milli, limits.memory_bytes]
+    always = [dict(container), bool(template.get("hostNetwork", False)), reserved.cpu_milli, reserved.memory_bytes]
     made_from = [*always, *filter(None, where_set)]
     return hashlib.sha256(json.dumps(made_from, sort_keys=True).encode()).hexdigest()[:32]
 
@@ -379,9 +388,10 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     node = shared.surroundings.node
     log_paths = shared.surroundings.log_paths
     name = str(container["name"])
-    limits = shared.limits.get(name, shared.init_limits)
+    reserved = shared.reserved.get(name, shared.init_reserved)
+    limits = shared.variables.limits_of(name, reserved)
     sidecar = shared.sidecars.index(name) + 1 if name in shared.sidecars else 0
-    digest = _digest(container, limits, shared)
+    digest = _digest(container, reserved, shared)
     variables = shared.variables.of(container)
     as_kubelet = expands_as_kubelet(desired.spec)
     spec = ContainerSpec(
@@ -394,6 +404,8 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         workdir=str(container.get("workingDir", "")),
         cpu_milli=limits.cpu_milli,
         memory_bytes=limits.memory_bytes,
+        cpu_request_milli=0 if limits.cpu_milli else reserved.cpu_milli,
+        memory_request_bytes=0 if limits.memory_bytes else reserved.memory_bytes,
         pids=PIDS_MAX,
         guest=not desired.own,
         network="host" if desired.spec.get("hostNetwork") else "none" if network is None else network.runtime_setting,
@@ -419,6 +431,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         spec=spec,
         digest=digest,
         disk_bytes=limits.disk_bytes,
+        disk_request_bytes=0 if limits.disk_bytes else reserved.disk_bytes,
         gpus=gpus if gpus.gpu_count else None,
         pull=PullPolicy(container["imagePullPolicy"]) if "imagePullPolicy" in container else None,
         probes=probes_of(container),

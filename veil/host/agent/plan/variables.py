@@ -7,10 +7,12 @@ from typing import Any
 from veil.base.types import Figures, Obj
 from veil.host.agent.plan import addresses, resource_fields
 from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.limits import limits_within
 from veil.host.agent.plan.names import OwnNames
 from veil.model.kube_rules.expansion import environment, expanded, referenced
 from veil.model.manifest.ending import ends
 from veil.model.manifest.kubernetes.pods import POD_RULES, expands_as_kubelet
+from veil.model.wire.needs import ContainerResources
 
 OWN_FIELDS = "fields"
 """This field of a volume lists, by path, the files that hold ``metadata.name``, ``metadata.namespace``, a request or a limit."""
@@ -24,6 +26,11 @@ class InstanceVariables:
     names: OwnNames
     node: str
     share: Figures | None
+    requests_are_limits: bool = False
+
+    def limits_of(self, container: str, reserved: ContainerResources) -> ContainerResources:
+        """Returns the limits of a container for which ``reserved`` is set aside; 0 for none. Raises InvalidInput."""
+        return limits_within(reserved, None if self.requests_are_limits else self.desired.resources.written.get(container))
 
     def of(self, container: Mapping[str, Any]) -> dict[str, str]:
         """Returns all variables of a container. Its template cannot replace the three of Veil's own."""
@@ -50,13 +57,18 @@ class InstanceVariables:
             if template.get(kind):
                 template[kind] = [self._with_sub_paths(container) for container in template[kind]]
         if template.get("volumes"):
-            template["volumes"] = [self._with_own_fields(volume) for volume in template["volumes"]]
+            template["volumes"] = self.filled_volumes()
         return template
+
+    def filled_volumes(self) -> list[Obj]:
+        """Returns the template's volumes with the files about the pod."""
+        return [self._with_own_fields(volume) for volume in self.desired.spec.get("volumes") or ()]
 
     def _resources(self, values: Iterable[str], container: str) -> dict[str, str]:
         resources = self.desired.resources
         written = resources.written if POD_RULES in self.desired.spec else {}
-        return resource_fields.resolve(values, container, resources.containers, self.share, written)
+        limits = {name: self.limits_of(name, reserved) for name, reserved in resources.containers.items()}
+        return resource_fields.resolve(values, container, resources.containers, self.share, written, limits=limits)
 
     def _with_sub_paths(self, container: Obj) -> Obj:
         mounts = [dict(mount) for mount in container.get("volumeMounts") or ()]

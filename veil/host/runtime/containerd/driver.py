@@ -59,6 +59,7 @@ from veil.host.runtime.containerd.records import (
     CHAIN,
     CLASS,
     CPU_MILLI,
+    CPU_REQUEST_MILLI,
     EMPTY,
     LAYER,
     MANIFEST,
@@ -455,6 +456,7 @@ class ContainerdRuntime:
                 **spec.labels,
                 **own_labels,
                 CPU_MILLI: str(spec.cpu_milli),
+                CPU_REQUEST_MILLI: str(spec.cpu_request_milli),
                 STOP_SIGNAL: str(image.config.get("StopSignal") or ""),
                 CLASS: spec.runtime_class,
                 LAYER: str(spec.layer or ""),
@@ -506,14 +508,15 @@ class ContainerdRuntime:
         return view(record, Task(id=record.id, state=ContainerState.RUNNING, pid=pid, exit_code=0, finished_s=0.0))
 
     async def _limit_cpu(self, record: Any, cgroup: str) -> None:
-        """Applies the CPU limit in the record's label.
+        """Applies the CPU limit and weight in the record's labels.
 
         The first releases wrote no such label. Their records have the quota, if any, in the specification.
         """
         if label := record.labels.get(CPU_MILLI, ""):
             cpu_milli = int(label)
-            if not await asyncio.to_thread(limit_cpu, cgroup, cpu_milli):
-                await self._tasks.update(record.id, resources(cpu_milli, 0, 0) or {"cpu": {"shares": cpu_shares(0)}})
+            request_milli = int(record.labels.get(CPU_REQUEST_MILLI, "") or 0)
+            if not await asyncio.to_thread(limit_cpu, cgroup, cpu_milli, request_milli):
+                await self._tasks.update(record.id, resources(cpu_milli, 0, 0) or {"cpu": {"shares": cpu_shares(request_milli)}})
 
     async def _look_up(self, id: str) -> tuple[Any, Task | None, Any]:
         """Returns the container's record, its task and the mounts of its snapshot. Makes the snapshot if it is missing."""

@@ -22,6 +22,9 @@ STARTED, STDOUT, STDERR, CHAIN, MANIFEST, EMPTY, CPU_MILLI, STOP_SIGNAL, CLASS =
 containerd drops those.
 """
 
+CPU_REQUEST_MILLI = _OWN + "cpu-request-milli"
+"""This label has the weight of a container without a limit of CPU."""
+
 LAYER = _OWN + "layer"
 """This label names the directory of a writable layer that is not in the container's snapshot."""
 

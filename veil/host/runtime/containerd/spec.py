@@ -20,6 +20,7 @@ from veil.host.runtime.isolation import (
     CAPABILITIES,
     CPU_PERIOD_US,
     MAX_HOSTNAME_CHARS,
+    NET_RAW,
     OPEN_TO_ALL_USERS,
     PIDS_DEFAULT,
     cpu_quota_us,
@@ -101,6 +102,7 @@ def runtime_spec(
             "devices": [],
             "resources": {
                 "devices": _device_rules(),
+                **({"memory": {"reservation": spec.memory_request_bytes}} if spec.memory_request_bytes else {}),
                 **resources(0, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
             },
             "sysctl": {**(OPEN_TO_ALL_USERS if spec.network == "none" else {}), **spec.sysctls},
@@ -156,9 +158,13 @@ def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User, room: Cg
         "cwd": spec.workdir or image.get("WorkingDir") or "/",
         "noNewPrivileges": True,
         "apparmorProfile": apparmor_profile(),
-        "oomScoreAdj": oom_score(spec.memory_bytes, room.memory_bytes),
+        "oomScoreAdj": oom_score(spec.memory_bytes, spec.memory_request_bytes, room.memory_bytes),
         "rlimits": [{"type": "RLIMIT_CORE", "hard": 0, "soft": 0}],
-        "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), capabilities),
+        "capabilities": {
+            "bounding": capabilities if spec.drops_net_raw else [*capabilities, NET_RAW],
+            "effective": capabilities,
+            "permitted": capabilities,
+        },
     }
 
 

@@ -83,17 +83,21 @@ def write_first(cgroup: str, values: Mapping[str, object]) -> None:
                 return
 
 
+def numbers_below(cgroup: str, *names: str) -> dict[str, int]:
+    """Returns the number in one of these files for each cgroup directly below, unless it stands for none."""
+    tops = [top for root in roots() for name in names if (top := root / cgroup.lstrip("/") / name).exists()]
+    below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if child.is_dir()}
+    return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
+
+
 def limits_below(cgroup: str) -> list[CgroupLimits]:
-    """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota also counts without one."""
+    """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota also counts without one.
 
-    def numbers(*names: str) -> dict[str, int]:
-        tops = [top for root in roots() for name in names if (top := root / cgroup.lstrip("/") / name).exists()]
-        below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if child.is_dir()}
-        return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
-
-    running = numbers("pids.current")
-    memory = numbers(*_MEMORY)
-    quotas = numbers("cpu.max", "cpu.cfs_quota_us")
+    The memory that is reserved for a cgroup stands for a missing limit.
+    """
+    running = numbers_below(cgroup, "pids.current")
+    memory = numbers_below(cgroup, "memory.low", "memory.soft_limit_in_bytes") | numbers_below(cgroup, *_MEMORY)
+    quotas = numbers_below(cgroup, "cpu.max", "cpu.cfs_quota_us")
     return [
         CgroupLimits(
             memory_bytes=memory.get(child, 0) if child in running else 0,

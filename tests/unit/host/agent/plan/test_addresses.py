@@ -125,16 +125,16 @@ def test_addresses_of_interfaces() -> None:
 def test_figures_that_a_program_asks_for(asked: dict[str, Any], told: str) -> None:
     figures = {"main": ContainerResources(cpu_milli=50, memory_bytes=(1 << 20) + 1), "other": ContainerResources(cpu_milli=2001)}
     reference = resource_fields.reference(asked)
-    assert resource_fields.resolve([f"x {reference}"], "main", figures) == {reference[2:-1]: told}
+    assert resource_fields.resolve([f"x {reference}"], "main", figures, limits=figures) == {reference[2:-1]: told}
 
 
 def test_one_that_asked_for_nothing_is_told_what_the_machine_has() -> None:
     reference = resource_fields.reference({"resource": "limits.memory", "divisor": "1Gi"})
-    (told,) = resource_fields.resolve([reference], "main", {}).values()
+    (told,) = resource_fields.resolve([reference], "main", {}, limits={}).values()
     assert int(told) > 0
 
 
 def test_a_guest_without_limits_is_told_the_share() -> None:
     share = Figures(cpu_milli=7300, memory_bytes=123, disk_bytes=456, gpu_count=0)
     references = [resource_fields.reference({"resource": f"limits.{name}"}) for name in ("cpu", "memory", "ephemeral-storage")]
-    assert list(resource_fields.resolve(references, "main", {}, share).values()) == ["8", "123", "456"]
+    assert list(resource_fields.resolve(references, "main", {}, share, limits={}).values()) == ["8", "123", "456"]

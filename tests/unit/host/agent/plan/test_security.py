@@ -25,4 +25,9 @@ BUT_KILL = tuple(name for name in CAPABILITIES if name != "CAP_KILL")
     ],
 )
 def test_what_a_template_says(whole: dict[str, Any], own: dict[str, Any], said: Any) -> None:
-    assert security_of({"securityContext": whole}, {"securityContext": own}) == said
+    assert security_of({"securityContext": whole}, {"securityContext": own})[:4] == said
+
+
+@pytest.mark.parametrize(("dropped", "is_gone"), [([], False), (["KILL"], False), (["NET_RAW"], True), (["ALL"], True)])
+def test_net_raw_leaves_the_bounding_set_when_it_is_dropped(dropped: list[str], is_gone: bool) -> None:
+    assert security_of({}, {"securityContext": {"capabilities": {"drop": dropped}}}).drops_net_raw is is_gone

@@ -107,9 +107,10 @@ def test_limits_are_lowered_and_the_memory_killers_score_is_raised() -> None:
 def test_who_stays_within_its_memory_is_ended_after_who_was_given_none(share: float) -> None:
     """The kernel ends whose memory and score together are most: one that uses all that it was given has what 1000 is alone."""
     machine_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    score = build(memory_bytes=int(machine_bytes * share))["process"]["oomScoreAdj"]
+    score = build(memory_request_bytes=int(machine_bytes * share))["process"]["oomScoreAdj"]
     assert 998 <= score + 1000 * share <= 1000
-    assert score > 0, "and yet before what is the machine's own"
+    with_limit = build(memory_bytes=int(machine_bytes * share))["process"]["oomScoreAdj"]
+    assert with_limit == max(100, score - 500), "and yet before what is the machine's own"
 
 
 def test_run_is_the_images_own_unless_nothing_could_be_written_there() -> None:
@@ -163,7 +164,7 @@ def test_dangerous_calls_are_not_allowed() -> None:
     assert profile["defaultAction"] == "SCMP_ACT_ERRNO"
     allowed = {name for rule in profile["syscalls"] if rule["action"] == "SCMP_ACT_ALLOW" for name in rule["names"]}
     dangerous = (
-        "mount umount2 pivot_root setns unshare bpf perf_event_open keyctl add_key request_key ptrace process_vm_writev"
+        "mount umount2 pivot_root setns unshare bpf perf_event_open keyctl add_key request_key ptrace pidfd_getfd"
         " userfaultfd io_uring_setup open_by_handle_at init_module finit_module delete_module kexec_load reboot swapon"
         " settimeofday clock_settime clock_adjtime iopl ioperm acct quotactl syslog fsopen fsmount move_mount open_tree clone3"
     )

@@ -434,10 +434,13 @@ def _map_slots(path: Path) -> list[memoryview]:
 
 
 def write_uptime(home: Path) -> None:
-    """Writes the guests' /proc/uptime: no idle time, and the kernel's clock, from which `ps` subtracts a process's start."""
+    """Writes the guests' /proc/uptime: no idle time, and the kernel's clock at the next write.
+
+    `ps` subtracts a process's start from it, so it must not be behind.
+    """
     file = os.open(home / UPTIME, os.O_WRONLY | os.O_CREAT, 0o444)
     try:
-        os.pwrite(file, b"%.2f 0.00\n" % time.clock_gettime(time.CLOCK_BOOTTIME), 0)
+        os.pwrite(file, b"%.2f 0.00\n" % (time.clock_gettime(time.CLOCK_BOOTTIME) + TICK_S), 0)
     finally:
         os.close(file)
 

@@ -12,9 +12,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
-from veil.host.runtime.containerd.isolation.limits import SharedWeight, set_weight
+from veil.host.runtime.containerd.isolation.limits import SharedWeight, set_weight, weights_below
 from veil.host.runtime.containerd.isolation.proc_files import memory_limit
-from veil.host.runtime.isolation import UNNAMED_CPU_MILLI
 from veil.host.runtime.machine.cgroups import (
     UNLIMITED,
     CgroupLimits,
@@ -98,7 +97,7 @@ class ContainerGroups:
     def limit(self, whole: CgroupLimits, share: CgroupLimits | None, *, notice: bool = False) -> list[str]:
         """Divides ``whole``, and returns the names of the limits that the kernel does not enforce afterwards. Blocks.
 
-        A group keeps its old memory limit while its containers' limits add up to more than its new size. The guests' group also
+        A group keeps its old memory limit while more than its new size is reserved for its containers. The guests' group also
         keeps it with ``notice``, that is, while a guest has been given notice. Its quota stays at that of its largest container,
         because cgroup v1 accepts no less.
         """
@@ -125,9 +124,8 @@ class ContainerGroups:
         """Returns the limits that a group can have now, and notes its quota and weight."""
         size = self._sizes.get(group, UNLIMITED)
         containers = limits_below(group)
-        held_milli = [container.cpu_milli or UNNAMED_CPU_MILLI for container in containers]
-        quota_milli = size.cpu_milli and max([size.cpu_milli, *held_milli])
-        self._cpu[group] = quota_milli, size.cpu_milli or sum(held_milli)
+        quota_milli = size.cpu_milli and max(limits.cpu_milli for limits in (size, *containers))
+        self._cpu[group] = quota_milli, size.cpu_milli or weights_below(group)
         if size.memory_bytes and (notice or sum(container.memory_bytes for container in containers) > size.memory_bytes):
             size = replace(size, memory_bytes=max(size.memory_bytes, memory_limit(roots(), group)))
         return replace(size, cpu_milli=quota_milli)

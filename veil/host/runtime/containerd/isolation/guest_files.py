@@ -18,6 +18,7 @@ log = logging.getLogger(__name__)
 
 PROC = Path("/proc")
 SYS = Path("/sys")
+NODE_MEMINFO_PLACE = "/sys/devices/system/node/node0/meminfo"
 
 _PROC_ALLOWED = {"self", "thread-self", "mounts", "sys", "sysvipc", "filesystems", "version", *PLACES}
 PROC_OF_GPUS = ("/proc/devices", "/proc/driver", "/proc/modules")
@@ -147,10 +148,13 @@ def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
         make_directory(cpus / path.name)
     for number in range(count):
         _make_core(cpus / f"cpu{number}", number, count)
+        _link(cpus / f"cpu{number}/node0", "../../node/node0")
+        _link(nodes / f"node0/cpu{number}", f"../../cpu/cpu{number}")
     for name in ("online", "possible", "has_cpu", "has_memory"):
         write(nodes / name, "0\n")
     for name, text in {"cpulist": cpu_list(count), "cpumap": _cpu_map((1 << count) - 1), "distance": "10\n"}.items():
         write(nodes / "node0" / name, text)
+    write(tree / NODE_MEMINFO_PLACE.removeprefix("/sys/"), "")  # each container's own file covers it
     for name in ("block", "dev/block", "bus/pci/devices"):
         make_directory(tree / name)
     for link in filter(Path.is_symlink, SYS.glob("fs/cgroup/*")):

@@ -10,7 +10,7 @@ from typing import Any
 
 from veil.host.runtime.containerd.isolation import guest_files
 from veil.host.runtime.containerd.isolation.answerer import UPTIME
-from veil.host.runtime.containerd.isolation.proc_files import PLACES
+from veil.host.runtime.containerd.isolation.proc_files import NODE_MEMINFO, PLACES
 
 
 class GuestView:
@@ -54,7 +54,9 @@ class GuestView:
                 guest_files.add_devices(tree, numbers)
         else:
             tree = self._shared_sys(count)
-        return covers | {"/sys": str(self._read_only / tree.relative_to(self._home))}, [*self._kept, PLACES["online"], *more_kept]
+        in_sys = {"/sys": tree, guest_files.NODE_MEMINFO_PLACE: directory / NODE_MEMINFO}
+        covers |= {place: str(self._read_only / source.relative_to(self._home)) for place, source in in_sys.items()}
+        return covers, [*self._kept, PLACES["online"], *more_kept]
 
     def _proc_covers(self) -> dict[str, str]:
         with self._lock:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.host.runtime.isolation import CPU_PERIOD_US, cpu_quota_us, cpu_shares
-from veil.host.runtime.machine.cgroups import roots, write_first
+from veil.host.runtime.machine.cgroups import numbers_below, roots, write_first
 from veil.host.runtime.sockets import listener
 
 _WEIGHTS = {"cpu.weight": 100, "cpu.shares": 1024}
@@ -89,8 +89,17 @@ def _weight(shares: int) -> int:
     return 1 + (shares - 2) * 9999 // (_SHARES_MAX - 2)
 
 
-def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
+def weights_below(cgroup: str) -> int:
+    """Returns what the cgroups directly below weigh together, in thousandths of a processor. Blocks."""
+    shares = sum(numbers_below(cgroup, "cpu.shares").values())
+    shares += sum(2 + (weight - 1) * (_SHARES_MAX - 2) // 9999 for weight in numbers_below(cgroup, "cpu.weight").values())
+    return -(-shares * 1000 // 1024)
+
+
+def limit_cpu(cgroup: str, cpu_milli: int, request_milli: int = 0) -> bool:
     """Gives what is in ``cgroup`` (an absolute cgroup path) its weight and, unless ``cpu_milli`` is 0, its quota. Blocks.
+
+    Without a quota, it has the weight of ``request_milli``.
 
     The driver calls it after runc has made the container and before anything of its image runs. runc prepares a container inside
     the container's own cgroup, so a quota in the specification throttles that work too: at a hundredth of a core it takes
@@ -98,7 +107,7 @@ def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
 
     Returns False if it cannot be done from here, as in another mount namespace. ``runc update`` does the same for 30 ms of CPU.
     """
-    shares = cpu_shares(cpu_milli)
+    shares = cpu_shares(cpu_milli or request_milli)
     quota_us = cpu_quota_us(cpu_milli)
     version_2 = {"cpu.weight": _weight(shares), "cpu.max": f"{quota_us} {CPU_PERIOD_US}"}
     version_1 = {"cpu.shares": shares, "cpu.cfs_period_us": CPU_PERIOD_US, "cpu.cfs_quota_us": quota_us}

@@ -24,6 +24,9 @@ PLACES = {
 }
 """A container finds the files at these places, by name."""
 
+NODE_MEMINFO = "node-meminfo"
+"""A guest finds this file as that of its only NUMA node, from which hwloc takes the size of the memory."""
+
 OPTIONS = ("bind", "ro", "nosuid", "nodev", "noexec")
 
 _UNLIMITED_BYTES = 1 << 60
@@ -89,6 +92,7 @@ def of_use(memory: Memory, load: Load, tasks: int, count: int) -> dict[str, str 
     free = max(0, memory.limit - memory.used)
     return {
         "meminfo": meminfo(memory, _machines("meminfo")),
+        NODE_MEMINFO: node_meminfo(memory),
         "loadavg": loadavg(load, tasks),
         "stat": stat(load, tasks, count),
         "sysinfo": _SYSINFO.pack(*loads, memory.limit, free, memory.shared, 0, 0, 0, min(tasks, 0xFFFF), 0, 0, 1),
@@ -160,6 +164,13 @@ def meminfo(memory: Memory, machine: str) -> str:
         "AnonPages": max(0, memory.used - memory.cached),
     }
     return "".join(f"{_line(line, own)}\n" for line in machine.splitlines())
+
+
+def node_meminfo(memory: Memory) -> str:
+    """Returns the ``meminfo`` of a NUMA node that has all of a cgroup's memory. Pure."""
+    used = min(memory.used, memory.limit)
+    figures = {"MemTotal": memory.limit, "MemFree": memory.limit - used, "MemUsed": used}
+    return "".join(f"Node 0 {name + ':':<16}{figure // 1024:>8} kB\n" for name, figure in figures.items())
 
 
 def _line(line: str, own: dict[str, int]) -> str:

@@ -1,7 +1,8 @@
 """Shows each container a machine of its own size, because programs size themselves by what they read.
 
 Every container finds its own memory, load and processors in five files, which are rewritten as often as the kernel counts the
-load. A guest also finds them in sysinfo(2), and loses the rest of /proc and /sys; the owner's monitors keep it.
+load, and more often while it reads them. A guest also finds them in sysinfo(2), and loses the rest of /proc and /sys; the owner's
+monitors keep it.
 All the files lie on a ramfs, for which statfs(2) has no figures.
 """
 
@@ -12,7 +13,8 @@ import os
 import shutil
 import threading
 import time
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -27,6 +29,7 @@ from veil.host.runtime.containerd.isolation.groups import ContainerGroups
 from veil.host.runtime.containerd.isolation.guest_files import write
 from veil.host.runtime.containerd.isolation.guest_view import GuestView
 from veil.host.runtime.containerd.isolation.proc_files import OPTIONS, PLACES, Load, Memory, is_own, processors
+from veil.host.runtime.containerd.isolation.readers import Readers
 from veil.host.runtime.containerd.isolation.seccomp import guest_profile
 from veil.host.runtime.containerd.spec import NAME_FILES
 from veil.host.runtime.machine.cgroups import roots
@@ -36,6 +39,13 @@ from veil.host.runtime.ports import ContainerSpec
 log = logging.getLogger(__name__)
 
 PERIOD_S = 5.0
+
+READ_PERIOD_S = 0.1
+READ_FOR_S = 3 * PERIOD_S
+"""After a container has read its use, its files are rewritten at that shorter period for this long."""
+
+READERS_MAX = 16
+"""How many guests' files are rewritten so often, and how many of the owner's. Neither side learns the other's number."""
 
 _COVERED = "veil.dev/covered"
 _WITH_GPUS = "gpus"
@@ -62,12 +72,16 @@ class Views:
         self._loads: dict[str, Load] = {}
         self._resized: set[str] = set()
         self._group_bytes: dict[str, int] = {}
+        self._readers = Readers()
+        self._counts: dict[Path, int] = {}
+        """How many processors each container is shown. Reading that from its files would count as the container's read."""
 
     def open(self) -> None:
         """Finds out what this machine can do, and joins the answerer of the containers that run."""
         if reason := why_unanswered():
             log.warning("%s: %s", GUESTS_READ, reason)
         self._is_answered = not reason
+        self._readers.open()
         try:
             if self._containers.exists():
                 self._prepare()
@@ -76,12 +90,21 @@ class Views:
 
     async def keep_up(self) -> None:
         """Renews the files again and again; never ends by itself."""
+        loop = asyncio.get_running_loop()
+        until_s: dict[str, float] = {}
         while True:
             await asyncio.to_thread(self.renew)
-            await asyncio.sleep(on_beat(PERIOD_S))
+            next_s = loop.time() + on_beat(PERIOD_S)
+            while (left_s := next_s - loop.time()) > 0:
+                await (asyncio.sleep(READ_PERIOD_S) if until_s else self._readers.wait(left_s))
+                until_s |= dict.fromkeys(self._readers.take(), loop.time() + READ_FOR_S)
+                until_s = {id: end_s for id, end_s in until_s.items() if end_s > loop.time()}
+                if until_s:
+                    await asyncio.to_thread(self._renew_readers, list(until_s))
 
     def close(self) -> None:
         """Leaves processes and files to the containers, or removes them if there is none."""
+        self._readers.close()
         with self._lock:
             self._answers.leave()
             if self._containers.exists() and not any(self._containers.iterdir()):
@@ -140,6 +163,8 @@ class Views:
         files = proc_files.of_processors(count) | proc_files.of_use(Memory(limit=limit), Load(cpu_s=0.0, at_s=0.0), 1, count)
         for name, content in files.items():
             write(directory / name, content)
+        self._counts[directory] = count
+        self._readers.watch(directory)
 
     def cover(self, id: str, spec: Mapping[str, Any], pid: int) -> None:
         """Hides the machine from a guest's container that runc has made. Raises ContainerFailed."""
@@ -148,7 +173,10 @@ class Views:
             with self._lock:
                 view = self._guest_view or GuestView(self._home, self._home / "read-only")
                 self._guest_view = view
-            cover(pid, *view.covers(directory, spec, _count_in(directory), has_gpus=spec["annotations"][_COVERED] == _WITH_GPUS))
+            cover(
+                pid,
+                *view.covers(directory, spec, self._count_in(directory), has_gpus=spec["annotations"][_COVERED] == _WITH_GPUS),
+            )
         except OSError as error:
             raise ContainerFailed(f"its /proc and /sys cannot be made: {error}", hint="run `veil doctor` on the node") from error
 
@@ -168,6 +196,7 @@ class Views:
         """Changes the number of processors that a running container sees. Raises OSError."""
         for directory in filter(Path.exists, (home / id for home in self._homes)):
             count = processors(cpu_milli)
+            self._counts[directory] = count
             _rewrite(directory, proc_files.of_processors(count) | {"stat": proc_files.stat(Load(cpu_s=0.0, at_s=0.0), 1, count)})
 
     def note_new_limits(self, id: str) -> None:
@@ -189,12 +218,25 @@ class Views:
         directories = {directory.name: directory for home in self._homes for directory in home.glob("*")}
         self._loads = {id: load for id, load in self._loads.copy().items() if id in directories}
         for id, directory in directories.items():
-            try:
-                self._renew(id, directory)
-            except OSError as error:  # its cgroup or its files are being removed, mostly
-                log.debug("%s: %s", id, error)
+            self._renew(id, directory)
+            self._readers.watch(directory)
 
-    def _renew(self, id: str, directory: Path) -> None:
+    def _renew_readers(self, ids: Iterable[str]) -> None:
+        """Rewrites the files of the first READERS_MAX containers of each group."""
+        renewed: Counter[str] = Counter()
+        for id in ids:
+            group = os.path.dirname(self._groups.find(id))
+            renewed[group] += 1
+            if renewed[group] <= READERS_MAX:
+                self._renew(id, self._containers / id, also_idle=True)
+
+    def _renew(self, id: str, directory: Path, *, also_idle: bool = False) -> None:
+        try:
+            self._write_use(id, directory, also_idle=also_idle)
+        except OSError as error:  # its cgroup or its files are being removed, mostly
+            log.debug("%s: %s", id, error)
+
+    def _write_use(self, id: str, directory: Path, *, also_idle: bool) -> None:
         cgroup = self._groups.find(id)
         now_s = time.monotonic()
         if (used := proc_files.used_cpu_s(roots(), cgroup)) is None:
@@ -204,17 +246,25 @@ class Views:
         (cpu_s, kernel_s) = used
         load = (before or Load(cpu_s=cpu_s, at_s=now_s)).later(cpu_s, now_s, kernel_s)
         self._loads[id] = load
-        if before is None or not before.is_idle or before.cpu_s != cpu_s or id in self._resized:
+        if also_idle or before is None or not before.is_idle or before.cpu_s != cpu_s or id in self._resized:
             self._resized.discard(id)
             memory = proc_files.memory_of(roots(), cgroup)
             tasks = proc_files.tasks_of(roots(), cgroup)
-            _rewrite(directory, proc_files.of_use(memory, load, tasks, _count_in(directory)))
+            _rewrite(directory, proc_files.of_use(memory, load, tasks, self._count_in(directory)))
+
+    def _count_in(self, directory: Path) -> int:
+        """Returns how many processors a container is shown. Containers of the first releases lack the file."""
+        if directory not in self._counts:
+            with suppress(FileNotFoundError):
+                self._counts[directory] = (directory / "stat").read_text().count("\ncpu")
+        return self._counts.get(directory, 1)
 
     def forget(self, id: str) -> None:
         """Removes a container's files, if it has any."""
         self._resized.discard(id)
         for home in self._homes:
             shutil.rmtree(home / id, ignore_errors=True)
+            self._counts.pop(home / id, None)
 
 
 def view_warnings(socket: Path, namespace: str) -> list[str]:
@@ -237,13 +287,6 @@ def _home_of(socket: Path, namespace: str) -> Path:
 def needs_covers(spec: Mapping[str, Any]) -> bool:
     """True if a container of this specification must not start before :meth:`Views.cover`."""
     return _COVERED in spec.get("annotations", {})
-
-
-def _count_in(directory: Path) -> int:
-    """Returns how many processors a container is shown. Containers of the first releases lack the file."""
-    with suppress(FileNotFoundError):
-        return (directory / "stat").read_text().count("\ncpu")
-    return 1
 
 
 def _rewrite(directory: Path, files: Mapping[str, str | bytes]) -> None:
