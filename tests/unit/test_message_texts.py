@@ -20,7 +20,7 @@ READERS = {
     "veil/model/wire/site_rules.py:refusals_in": "the sites' refusals, which 0.8.0 has only as words; this module writes them",
     # Texts of other programs.
     "veil/secrecy/access/roles.py:_read": "msgspec",
-    "veil/host/agent/troubles.py:_disk_is_full": "the kernel, quoted by a runtime",
+    "veil/host/agent/troubles.py:says_disk_is_full": "the kernel, quoted by a runtime",
     "veil/features/backups/restic/restoring.py:_verify": "restic",
     "veil/features/backups/restic/session.py:ResticSession": "restic",
     "veil/cluster/chain/endpoints/endpoint.py:translated": "a chain's endpoint",

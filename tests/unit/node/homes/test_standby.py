@@ -2,6 +2,7 @@
 
 import asyncio
 from functools import partial
+from ipaddress import IPv4Address
 from unittest.mock import AsyncMock
 
 import pytest
@@ -20,6 +21,7 @@ from veil.errors import Forbidden
 from veil.host.services.carrier.incoming import Incoming
 from veil.host.services.carrier.lookups import Lookups
 from veil.host.services.carrier.outgoing import Outgoing
+from veil.host.services.client_addresses import PodEnd
 from veil.host.services.state import ServedInstance
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.objects import object_id
@@ -81,10 +83,11 @@ class Lender:
             return False
         await Outgoing(self.identity, self.lookups, connections).open_at(lookups, targets[0], goal.source)
         try:
-            _, host, port, _ = Incoming(other.identity, other.lookups)._admit(connections.open.call_args.args[1], lambda _: None)
+            request = connections.open.call_args.args[1]
+            _, end, port, _ = Incoming(other.identity, other.lookups)._admit(request, IPv4Address(ADDRESS), lambda _: None)
         except Forbidden:
             return False
-        return (host(), port) == (ADDRESS, 5432)
+        return (end(), port) == (PodEnd(ADDRESS), 5432)
 
 
 class Outage(Scene):

@@ -104,7 +104,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     ),
     "ContainerError": (
         Cause.CONTAINER,
-        "The container runtime refused to create or start it. A refused start counts as a run with exit code 128.",
+        "The container runtime refused to create or start it. A refused start counts as a run that failed.",
         "The message has the runtime's error. Correct the template, and apply it again.",
     ),
     "GpuUnavailable": (
