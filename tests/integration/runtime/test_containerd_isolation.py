@@ -96,7 +96,8 @@ async def test_privileges_are_dropped(runtime: ContainerdRuntime, spec: Containe
         status = dict(line.split(":\t", 1) for line in text.splitlines() if ":\t" in line)
         assert status["NoNewPrivs"] == "1"
         assert status["Seccomp"] == "2"
-        for kind in ("CapBnd", "CapEff", "CapPrm"):
+        assert int(status["CapBnd"], 16) == CAPABILITY_MASK | 1 << 13, "NET_RAW is only in the bounding set"
+        for kind in ("CapEff", "CapPrm"):
             assert int(status[kind], 16) == CAPABILITY_MASK
         assert int(status["CapAmb"], 16) == 0
 
@@ -309,7 +310,7 @@ async def test_a_plain_user_listens_on_port_80(
 
 
 async def test_a_template_chooses_the_user_and_its_rights(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
-    chosen = replace(spec, user="1234:55", groups=(66,), not_root=True, capabilities=("CAP_CHOWN",))
+    chosen = replace(spec, user="1234:55", groups=(66,), not_root=True, capabilities=("CAP_CHOWN",), drops_net_raw=True)
     await started(runtime, chosen)
     assert (await ask(runtime, "id -u; id -g; id -G"))[1].split() == ["1234", "55", "55", "66"]
     assert "CapBnd:\t0000000000000001" in (await ask(runtime, "cat /proc/1/status"))[1]

@@ -167,7 +167,7 @@ async def test_a_shim_killed_between_creation_and_start(watched: Watched, privat
 
 
 async def test_where_cgroups_cannot_be_written_runc_sets_it(watched: Watched, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(driver, "limit_cpu", lambda cgroup, cpu_milli: False)
+    monkeypatch.setattr(driver, "limit_cpu", lambda cgroup, cpu_milli, request_milli: False)
     runtime = await watched.driver()
     await runtime.create(watched.spec())
     await runtime.start("one")

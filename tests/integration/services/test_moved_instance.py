@@ -6,6 +6,7 @@ import socket
 import pytest
 
 from veil.host.services.carrier.datagrams import ADDRESS_CACHE_S, Sockets
+from veil.host.services.client_addresses import PodEnd
 
 DEADLINE_S = 60.0
 
@@ -15,7 +16,7 @@ async def test_no_datagram_goes_to_an_address_that_the_instance_has_left() -> No
         before.bind(("127.0.0.201", 0))
         port = before.getsockname()[1]
         after.bind(("127.0.0.202", port))
-        hosts = iter(["127.0.0.201", "", "127.0.0.202"])
+        hosts = iter([PodEnd("127.0.0.201"), None, PodEnd("127.0.0.202")])
         sockets = Sockets(lambda: next(hosts), port, lambda flow, data: None)
         for data in (b"before", b"between", b"after"):
             sockets.send(1, data)

@@ -38,7 +38,7 @@ _OWN_USE = re.compile(
     r"|/sys/fs/cgroup/.*(usage.*|stat|stat\.local|current|peak|pressure|procs|threads|tasks|io_service.*)"
 )
 """The reading itself, or the clock, changes these. Only their limits are compared; :func:`assert_own_use` bounds the rest."""
-_OWN_LINES = re.compile(r"(MemFree|MemAvailable|Cached|AnonPages|Shmem|SigQ|AVX512_elapsed_ms|clock-delta) *:")
+_OWN_LINES = re.compile(r"(Node 0 )?(MemFree|MemUsed|MemAvailable|Cached|AnonPages|Shmem|SigQ|AVX512_elapsed_ms|clock-delta) *:")
 
 
 def parse(printed: str) -> dict[str, str]:

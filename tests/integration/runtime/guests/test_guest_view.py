@@ -106,6 +106,12 @@ async def test_the_owners_containers_run_out_of_their_own_memory(lender: Lender)
     assert await lender.shell("guest", "pidof dd")
 
 
+async def test_a_smaller_share_spares_what_is_requested(lender: Lender) -> None:
+    await lender.start("idle", memory_request_bytes=256 * MIB)
+    await lender.runtime.limit(WHOLE, replace(SHARE, memory_bytes=96 * MIB))
+    assert guests_bytes(lender) == SHARE.memory_bytes
+
+
 async def test_the_limits_follow_the_share_and_spare_guests_that_are_leaving(lender: Lender) -> None:
     runtime, smaller = lender.runtime, replace(SHARE, memory_bytes=96 * MIB, cpu_milli=300)
     assert await runtime.limit(WHOLE, None) == []

@@ -54,7 +54,7 @@ async def test_a_container_uses_more_than_its_request_and_is_the_first_to_yield(
     await hold(lender, "above", 100, memory_request_bytes=16 * MIB)
     await until(lambda: all(lender.output(id) for id in ("limited", "modest", "above")))
     guests = f"{lender.private.cgroup_parent}/guests"
-    assert sorted(limits.memory_bytes >> 20 for limits in limits_below(guests)) == [16, 230, 280]
+    assert sorted(limits.memory_bytes >> 20 for limits in limits_below(guests)) == [0, 0, 280]
     assert {limits.cpu_milli for limits in limits_below(guests)} == {0}
     assert weights_below(guests) == pytest.approx(520, abs=30)
     await python(lender, "above", HOLD, str(SHARE.memory_bytes >> 20))

@@ -63,6 +63,7 @@ from veil.host.runtime.containerd.records import (
     EMPTY,
     LAYER,
     MANIFEST,
+    MEMORY_REQUEST_BYTES,
     PROCESSES_OF,
     SHARES_IN,
     STARTED,
@@ -388,7 +389,9 @@ class ContainerdRuntime:
 
     async def limit(self, whole: CgroupLimits, share: CgroupLimits | None, *, notice: bool = False) -> Sequence[str]:
         """Limits all containers and the guests among them, as :meth:`ContainerGroups.limit` says, and shows them their sizes."""
-        missing = await asyncio.to_thread(self._groups.limit, whole, share, notice=notice)
+        records = (await self._call("containers", "List")).containers if share is not None else ()
+        requests = {record.id: int(record.labels.get(MEMORY_REQUEST_BYTES, "") or 0) for record in records}
+        missing = await asyncio.to_thread(self._groups.limit, whole, share, requests, notice=notice)
         if self._views is not None:
             await asyncio.to_thread(self._views.follow_groups)
         return missing
@@ -457,6 +460,7 @@ class ContainerdRuntime:
                 **own_labels,
                 CPU_MILLI: str(spec.cpu_milli),
                 CPU_REQUEST_MILLI: str(spec.cpu_request_milli),
+                MEMORY_REQUEST_BYTES: str(spec.memory_request_bytes),
                 STOP_SIGNAL: str(image.config.get("StopSignal") or ""),
                 CLASS: spec.runtime_class,
                 LAYER: str(spec.layer or ""),

@@ -25,6 +25,9 @@ containerd drops those.
 CPU_REQUEST_MILLI = _OWN + "cpu-request-milli"
 """This label has the weight of a container without a limit of CPU."""
 
+MEMORY_REQUEST_BYTES = _OWN + "memory-request-bytes"
+"""This label has the memory that is reserved for a container without a limit. Newer kernels keep no such figure in cgroup v1."""
+
 LAYER = _OWN + "layer"
 """This label names the directory of a writable layer that is not in the container's snapshot."""
 

@@ -102,7 +102,6 @@ def runtime_spec(
             "devices": [],
             "resources": {
                 "devices": _device_rules(),
-                **({"memory": {"reservation": spec.memory_request_bytes}} if spec.memory_request_bytes else {}),
                 **resources(0, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
             },
             "sysctl": {**(OPEN_TO_ALL_USERS if spec.network == "none" else {}), **spec.sysctls},

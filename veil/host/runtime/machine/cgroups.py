@@ -90,13 +90,13 @@ def numbers_below(cgroup: str, *names: str) -> dict[str, int]:
     return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
 
 
-def limits_below(cgroup: str) -> list[CgroupLimits]:
+def limits_below(cgroup: str, requests: Mapping[str, int] | None = None) -> list[CgroupLimits]:
     """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota also counts without one.
 
-    The memory that is reserved for a cgroup stands for a missing limit.
+    A cgroup's memory in ``requests`` stands for a missing limit.
     """
     running = numbers_below(cgroup, "pids.current")
-    memory = numbers_below(cgroup, "memory.low", "memory.soft_limit_in_bytes") | numbers_below(cgroup, *_MEMORY)
+    memory = {**(requests or {}), **numbers_below(cgroup, *_MEMORY)}
     quotas = numbers_below(cgroup, "cpu.max", "cpu.cfs_quota_us")
     return [
         CgroupLimits(

@@ -8,7 +8,7 @@ what runs already. Containers that 0.8.0 made lie directly in the parent.
 import os
 import threading
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -94,17 +94,19 @@ class ContainerGroups:
         finally:
             self._write_cpu(group, -1)
 
-    def limit(self, whole: CgroupLimits, share: CgroupLimits | None, *, notice: bool = False) -> list[str]:
+    def limit(
+        self, whole: CgroupLimits, share: CgroupLimits | None, requests: Mapping[str, int], *, notice: bool = False
+    ) -> list[str]:
         """Divides ``whole``, and returns the names of the limits that the kernel does not enforce afterwards. Blocks.
 
         A group keeps its old memory limit while more than its new size is reserved for its containers. The guests' group also
         keeps it with ``notice``, that is, while a guest has been given notice. Its quota stays at that of its largest container,
-        because cgroup v1 accepts no less.
+        because cgroup v1 accepts no less. ``requests`` has the memory of containers without a limit, by id.
         """
         with self._limiting:
             self._sizes = {} if share is None else {self._guests: _or_least(share), self._own: _rest(whole, share)}
             groups = {self._guests, self._own} - {self.parent}
-            limits = {group: self._plan(group, notice=notice and group == self._guests) for group in groups}
+            limits = {group: self._plan(group, requests, notice=notice and group == self._guests) for group in groups}
             if share is not None:
                 parts = [*limits.values(), BESIDE]
                 whole = replace(
@@ -120,10 +122,10 @@ class ContainerGroups:
                     missing += missing_limits(group, replace(wanted, cpu_milli=0) if self._starts[group] else wanted)
             return list(dict.fromkeys(missing))
 
-    def _plan(self, group: str, *, notice: bool) -> CgroupLimits:
+    def _plan(self, group: str, requests: Mapping[str, int], *, notice: bool) -> CgroupLimits:
         """Returns the limits that a group can have now, and notes its quota and weight."""
         size = self._sizes.get(group, UNLIMITED)
-        containers = limits_below(group)
+        containers = limits_below(group, requests)
         quota_milli = size.cpu_milli and max(limits.cpu_milli for limits in (size, *containers))
         self._cpu[group] = quota_milli, size.cpu_milli or weights_below(group)
         if size.memory_bytes and (notice or sum(container.memory_bytes for container in containers) > size.memory_bytes):
