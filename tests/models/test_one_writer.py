@@ -2,14 +2,13 @@
 
 import os
 import re
-import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.models.spin import SPIN, search
+
 MODEL = Path(__file__).with_name("one_writer.pml")
-SPIN = shutil.which("spin") or shutil.which(MODEL.parents[2] / ".setup/spin/usr/bin/spin")
 
 pytestmark = [pytest.mark.skipif(SPIN is None, reason="`make .setup/spin` fetches spin"), pytest.mark.timeout(1800)]
 
@@ -43,22 +42,9 @@ if os.environ.get("VEIL_TEST_MODELS") == "large":
     CASES |= LARGE_CASES
 
 
-def search(folder: Path, options: str, *, optimisation: str) -> str:
-    """Returns the verifier's report. It keeps a hash of 64 bits for each state."""
-    assert SPIN is not None
-    shutil.copy(MODEL, folder)
-    commands = (
-        [SPIN, *(f"-D{option}" for option in options.split()), "-a", MODEL.name],
-        ["cc", optimisation, "-w", "-DSAFETY", "-DNOREDUCE", "-DHC4", "-DMEMLIM=8192", "-o", "pan", "pan.c"],
-    )
-    for command in commands:
-        subprocess.run(command, cwd=folder, check=True, capture_output=True)
-    return subprocess.run(["./pan", "-E", "-w24", "-m100000"], cwd=folder, check=True, capture_output=True, text=True).stdout
-
-
 @pytest.mark.parametrize("case", CASES)
 def test_no_schedule_breaks_the_promise(tmp_path: Path, case: str) -> None:
-    report = search(tmp_path, CASES[case], optimisation="-O1")
+    report = search(MODEL, tmp_path, CASES[case], optimisation="-O1")
     print(case, *re.findall(r"\S+ states, stored", report))
     assert "errors: 0" in report, report
     assert not re.search("not completed|too small", report), report
@@ -66,5 +52,5 @@ def test_no_schedule_breaks_the_promise(tmp_path: Path, case: str) -> None:
 
 @pytest.mark.parametrize("twin", TWINS)
 def test_a_broken_twin_loses_a_write(tmp_path: Path, twin: str) -> None:
-    report = search(tmp_path, TWINS[twin], optimisation="-O0")
+    report = search(MODEL, tmp_path, TWINS[twin])
     assert re.search(r"assertion violated +!\(\(acknowledged& ?~", report), report

@@ -114,6 +114,7 @@ _SLOW_CHAIN = (
 _SLOW_E2E = (
     "tests/e2e/test_gitops.py::test_the_next_home_node_goes_on_where_one_was_killed",
     "tests/e2e/founded/test_marked_words.py",
+    "tests/e2e/founded/test_rollback.py",
     "tests/e2e/test_busy_machine.py",
     "tests/e2e/test_restart.py",
     "tests/e2e/test_down.py",

@@ -28,6 +28,7 @@ from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.forward_references import Duty
 from veil.node.parts.local_resources import LocalResources, make_local_resources
 from veil.node.ports.feature import Features
+from veil.node.rollback.reset import request_reset
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 
@@ -37,16 +38,17 @@ UNHURRIED = (Duty.DEMANDS, Duty.COPIES)
 """Catching up with the chain wakes all loops but these, which would be in the way of the objects' writer."""
 
 
-async def run_node(settings: NodeSettings, features: Features, stop: asyncio.Event, words: Callable[[], Obj] = dict) -> None:
+async def run_node(settings: NodeSettings, features: Features, stop: asyncio.Event, words: Callable[[], Obj] = dict) -> bool:
     """Starts a node, runs it until ``stop`` is set, and ends it in order. Containers go on.
 
+    Returns True if the node has ended because its machine was rolled back, and has to be started again.
     ``words`` returns the explanations of status reasons, for the console. Raises what a part cannot recover from.
     """
     local = make_local_resources(settings, features.open_runtime)
     logging.getLogger().addHandler(local.faults)
     parts = await _assemble(local, features, stop, words)
     if parts is None:
-        return
+        return False
     try:
         duties = Duties(parts)
         for handler in logging.getLogger().handlers:
@@ -57,12 +59,16 @@ async def run_node(settings: NodeSettings, features: Features, stop: asyncio.Eve
         await _start_work(parts, duties)
         async with asyncio.TaskGroup() as group:
             tasks = [group.create_task(restart_on_error(name, work), name=name) for name, work in _tasks(parts, duties)]
-            await stop.wait()
-            for task in tasks:
+            ends = [group.create_task(end.wait()) for end in (stop, local.rollback.failed)]
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+            for task in (*tasks, *ends):
                 task.cancel()
     finally:
         await close_parts(parts)
         await asyncio.to_thread(traces.end)
+    if local.rollback.failed.is_set():
+        request_reset(settings.directory)
+    return not stop.is_set()
 
 
 async def _assemble(local: LocalResources, features: Features, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:

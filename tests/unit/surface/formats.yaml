@@ -73,6 +73,8 @@ files:
   - { name: roles/, since: "0.8.0" }
   # NAMESPACE.signed: the message veil/restriction.1, signed, until the chain has its change
   - { name: restrictions/, since: "0.10.0" }
+  # one veil/kept-bookmarks.1 for each member
+  - { name: bookmarks/, since: "0.10.0" }
   # a file for each life of a namespace, as the message veil/names-deposit.1; its home node sends it again
   - { name: images/, since: "0.9.0" }
   - { name: standby-keys/, since: "0.9.0" }
@@ -337,6 +339,8 @@ messages:
     veil/object-keys-question.1: "0.9.0"
     veil/object-keys.1: "0.9.0"
     veil/keys-deposit.1: "0.9.0"
+    veil/bookmark.1: "0.10.0"
+    veil/kept-bookmarks.1: "0.10.0"
     veil/turns-question.1: "0.9.0"
     veil/turns-answer.1: "0.9.0"
     veil/autoscalers-question.1: "0.6.0"

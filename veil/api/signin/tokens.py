@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import logging
 import re
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -87,6 +88,8 @@ class IssuedTokens:
         self._clock = clock
         self._random = random
         self._writing = asyncio.Lock()
+        self.on_end: Callable[[], None] = lambda: None
+        """Is called when a token's file is gone."""
         self._by_digest: dict[str, IssuedToken] = {}
         for path in folder.glob("*.json"):
             try:
@@ -192,6 +195,7 @@ class IssuedTokens:
             note_step(f"the token {record.name} is refused at least until this node restarts")
             raise
         del self._by_digest[record.digest]
+        self.on_end()
 
     async def _store(self, record: IssuedToken, content: bytes | None) -> None:
         path = self._path(record)

@@ -121,6 +121,7 @@ MEANT = {
     ("GuestDiskFixed", "HostDiskShown"),
     ("GuestDiskFixed", "GuestsOnHostDisk"),
     ("LimitsEnforced", "LimitMissing"),
+    ("NotRolledBack", "RolledBack"),
 }
 """A node is ready without these conditions: its operator wants the first unmet, and waiting does not mend the others."""
 

@@ -41,6 +41,8 @@ ADVICE = {
     "see docs/internals/storage.md",
     "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
+    "NotRolledBack": "take back again what you took back since, then delete rolled-back.log in the node's directory: "
+    "docs/how-to/look-after-a-node.md#if-a-machine-was-rolled-back",
     "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
     "DiskFree": "free disk where containerd keeps images and containers; the node removes unused images from 85 % on",
     "MemoryFree": "set memory limits for containers, or add memory to this machine",
@@ -119,7 +121,16 @@ ADVICE_BY_REASON = {
 _UNTRUSTED_CLASSES: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(kind.__name__ for kind in _UNTRUSTED_CLASSES)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "GuestDiskFixed", "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced", "ViewComplete")
+_DISPENSABLE = (
+    _DIALLED,
+    "GuestDiskFixed",
+    "KeyHolders",
+    "KeysRenewed",
+    "LimitsKept",
+    "LimitsEnforced",
+    "NotRolledBack",
+    "ViewComplete",
+)
 """A node still does its work if one of these conditions is False, so they only cause a warning."""
 
 _IN_CLUSTER = "RoomHeld"

@@ -154,9 +154,10 @@ class RestoredMachine:
             yield "the old machine has no address, so Veil cannot see whether it still runs: switch it off for good"
         if ENV_FILE in self._entries:
             yield (
-                f"tokens, roles, consents, approvals and lending terms are those of {rfc3339(self._head.made_s)}: "
+                f"roles, consents, datasets' rules and lending terms are those of {rfc3339(self._head.made_s)}: "
                 "take back again what you took back since"
             )
+            yield "the node's first start ends all tokens, sessions and datasets' approvals: give again those that still hold"
             yield "no data of claims was restored, and replicas wait for theirs (docs/how-to/look-after-a-node.md#restore-it)"
 
 

@@ -36,7 +36,7 @@ TABLE = (
     (FileFate.REPLACEABLE, "journal.db-* channel-*.db* sealing-keys ceremony posts renewal"),
     # The chain, other members or the provider have them.
     (FileFate.REPLACEABLE, "store.db* unproven.jsonl pads transcripts chain/data api/provider.json standby-names home-keys"),
-    (FileFate.REPLACEABLE, "standby-keys updated-objects"),
+    (FileFate.REPLACEABLE, "standby-keys updated-objects bookmarks"),
     # Their owner loads them again from their archives.
     (FileFate.REPLACEABLE, "images"),
     # They belong to containers, which end with the machine.
@@ -46,7 +46,7 @@ TABLE = (
     # The node and the chain's service make them again.
     (FileFate.REPLACEABLE, "api/server.crt api/server.key endpoint.json mesh-ports verified-images backups previews guests"),
     (FileFate.REPLACEABLE, "git known-chain services.* services-*.pid gateway.json proxy.pid sites tunnel"),
-    (FileFate.REPLACEABLE, "chain/lock chain/restored chain/*.sock chain/programs/*"),
+    (FileFate.REPLACEABLE, "rolled-back chain/lock chain/restored chain/*.sock chain/programs/*"),
     # Logs, locks and drafts.
     (
         FileFate.REPLACEABLE,

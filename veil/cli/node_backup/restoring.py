@@ -17,6 +17,7 @@ from veil.host.agent.volumes.made_claims import RESTORED_MARK
 from veil.host.runtime.machine.disk_use import remove_tree
 from veil.model.wire.codec import sha256
 from veil.node.lock import LOCK_FILE, only_node
+from veil.node.rollback import reset
 
 MARK = "restoring"
 _KEY = "peer.key"
@@ -51,7 +52,7 @@ class RestoredDirectory:
 
     def store(self, entries: Entries) -> None:
         """Writes the files, with marks that tell the node and the chain's service that their files are outdated."""
-        entries = entries | {f"claims-made/{RESTORED_MARK}": b""}
+        entries = entries | {f"claims-made/{RESTORED_MARK}": b"", reset.REQUEST: reset.RESTORED}
         if "chain/genesis" in entries:
             chain = ChainFiles(self._directory)
             entries[str(chain.restored.relative_to(chain.directory))] = b""

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import os
 import signal
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -91,10 +92,12 @@ def run(directory: Path, log_level: str) -> None:
     if variables.get("VEIL_DOCKER_SOCKET") and not variables.get("VEIL_RUNTIME") and settings.runtime != "docker":
         log.warning("VEIL_DOCKER_SOCKET is not used: this node's containers are in containerd, until VEIL_RUNTIME=docker is set")
     with only_node(settings.directory):
-        asyncio.run(_run(settings))
+        starts_again = asyncio.run(_run(settings))
+    if starts_again:  # a new process has no pad and no key share in its memory
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - this command
 
 
-async def _run(settings: object) -> None:
+async def _run(settings: object) -> bool:
     from veil.base.processes.memory import collect_rarely
     from veil.base.settings.node import NodeSettings
     from veil.cli.nodes.features import features_for
@@ -107,7 +110,7 @@ async def _run(settings: object) -> None:
     loop = asyncio.get_running_loop()
     for stop_signal in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(stop_signal, stop.set)
-    await run_node(settings, features_for(settings), stop, words)
+    return await run_node(settings, features_for(settings), stop, words)
 
 
 @node.command("stop-containers", short_help="stop the containers of a stopped node")

@@ -114,6 +114,11 @@ class Approvals:
                 self._record.add(_entry(RecordEvent.WITHDRAWN, approval, by, note), at_s)
             return withdrawn
 
+    def withdraw_all(self, *, by: str, at_s: float, note: str) -> None:
+        """Removes all approvals. The record keeps them, so that the operator can repeat those that still hold."""
+        for approval in self.all():
+            self.withdraw(approval.dataset, approval.id, by=by, at_s=at_s, note=note)
+
 
 def _entry(event: RecordEvent, approval: Approval, by: str, note: str) -> RecordEntry:
     program = approval.program

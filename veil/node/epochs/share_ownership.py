@@ -6,7 +6,7 @@ nothing had been released. Only a memory outside the node tells a lost journal f
 random id, and before a share is used, the node's own entry in the registry must name that id for the epoch. The first journal
 to be named keeps the share; any later one abstains until the epoch is retired, and hands the name on unchanged.
 
-This binds an honest node to its own past. It does not see a journal that was rolled back to an older copy of itself.
+This binds an honest node to its own past. An older copy of the same journal is the matter of :mod:`veil.node.rollback`.
 """
 
 from collections.abc import Callable

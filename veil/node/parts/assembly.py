@@ -27,6 +27,7 @@ from veil.node.ports.capability import Capability, refuse_repeats
 from veil.node.ports.feature import Features
 from veil.node.renewal.capability import RenewalCapability
 from veil.node.roles.capability import RolesCapability
+from veil.node.rollback.capability import RollbackCapability
 from veil.node.signin.capability import SignInCapability
 from veil.node.tunnel.capability import TunnelCapability
 from veil.node.updates.capability import UpdatesCapability
@@ -44,6 +45,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     InvitationsCapability,
     TunnelCapability,
     LightClientsCapability,
+    RollbackCapability,
 )
 """These capabilities belong to the core, and so get all of its parts."""
 

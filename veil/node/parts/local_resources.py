@@ -20,6 +20,8 @@ from veil.model.wire.peers.light_client import ChainSources
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
 from veil.node.ports.hosting import ForeignRuntime
+from veil.node.rollback.reset import reset_if_requested
+from veil.node.rollback.sender import RollbackCheck
 from veil.node.runtimes import make_classes, make_runtime
 
 
@@ -36,6 +38,7 @@ class LocalResources:
     clock: Clock
     random: Random
     journal: Journal
+    rollback: RollbackCheck
     lending: Lending
     classes: RuntimeClasses
     runtime: Runtime | ForeignRuntime
@@ -57,6 +60,8 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     foreign = open_runtime() if open_runtime is not None else None
     lending = Lending(directory)
+    clock = SystemClock()
+    reset_if_requested(directory, clock.now_s())
     journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
     chain = RegistryChain(
@@ -75,9 +80,10 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
         announce=announce,
         bootstrap=bootstrap,
         signer=signer,
-        clock=SystemClock(),
+        clock=clock,
         random=SystemRandom(),
         journal=journal,
+        rollback=RollbackCheck(journal),
         lending=lending,
         classes=classes,
         runtime=foreign or make_runtime(settings, classes, key=identity.disk_key),

@@ -20,7 +20,9 @@ class SignInCapability(Capability):
     @cached_property
     def _sign_ins(self) -> SignIns:
         local = self._local
-        return SignIns(local.settings.oidc, local.endpoint.directory, local.clock, local.random)
+        sign_ins = SignIns(local.settings.oidc, local.endpoint.directory, local.clock, local.random, local.rollback.passed)
+        sign_ins.tokens.on_end = local.rollback.note_ended_token
+        return sign_ins
 
     def loops(self) -> Sequence[Periodic]:
         return (Periodic("sessions", lambda: self._sign_ins.keep_up(), UPKEEP_S),)

@@ -128,6 +128,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "round/1": TAKEN,
     "round/2": TAKEN,
     "status/1": TAKEN,
+    # the answer is one of the sender's own bookmarks
+    "bookmark/1": (Content.PUBLIC,),
     # within an organisation
     "guests/1": (Content.LENDING, Content.PLACES, Content.STATUSES),
     "roles/1": (Content.ROLES,),

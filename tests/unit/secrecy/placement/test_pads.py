@@ -37,7 +37,7 @@ from veil.secrecy.placement.committee.pads import (
 from veil.secrecy.placement.effects import AskPads, CheckPads, DropContent, FetchContent, MakePads
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.settings import DEV
-from veil.secrecy.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, UPLOAD_S, OwnPads, maker
+from veil.secrecy.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, PAUSE_S, UPLOAD_S, OwnPads, maker
 
 FREE = Figures(cpu_milli=2000, memory_bytes=8 << 30, disk_bytes=1 << 40, gpu_count=0)
 COMMITTEE = [identity_of(number).peer_id for number in range(3)]
@@ -100,6 +100,12 @@ class Pair:
         for peer in COMMITTEE:
             self.own.on_held(peer, batch)
         return batch
+
+    def run_for(self, time_s):
+        """Lets time pass without a pause, and without a tick."""
+        for _ in range(10):
+            self.clock.time_s += time_s / 10
+            self.own.take(0)
 
     def read(self, signer, sent):
         return self.held.read(self.member.epoch, signer, sent)
@@ -380,15 +386,28 @@ def test_a_flood_of_batches_is_bounded(pair) -> None:
     assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [FetchContent(Digest(b"\1" * 32))]
 
 
+@pytest.mark.parametrize("jump_s", [PAUSE_S + 1, -PAUSE_S - 1])
+def test_a_machine_that_may_have_resumed_from_a_snapshot_uses_none_of_its_pads(pair, jump_s) -> None:
+    batch = pair.hold()
+    pair.clock.time_s += PAUSE_S
+    assert pair.own.take(1) is not None
+    pair.clock.time_s += jump_s
+    assert pair.own.take(1) is None
+    assert pair.own.tick() == [DropContent(batch), MakePads(1)]
+    pair.clock.time_s += jump_s
+    made = pair.own.local.epoch.encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
+    assert pair.own.on_made(1, sha256(made.content), made) == [DropContent(sha256(made.content)), MakePads(1)]
+
+
 def test_a_small_members_batch_crosses_its_line_once(pair, monkeypatch) -> None:
     monkeypatch.setattr(Local, "is_small", lambda _, peer: peer == CANDIDATE.peer_id)
     _, batch, effects = pair.make()
     (first,) = asked(effects)
-    pair.clock.time_s += UPLOAD_S
+    pair.run_for(UPLOAD_S)
     assert "is sending its pads" in pair.own.problem
     assert len(asked(pair.own.tick()) - {first}) == 1, "a member that never fetches it does not block the node"
     pair.own.on_held(first, batch)
-    pair.clock.time_s += UPLOAD_S
+    pair.run_for(UPLOAD_S)
     assert asked(pair.own.tick()) == set(COMMITTEE) - {first}
     _, (fetch,) = pair.ask(CANDIDATE.peer_id, batch)
     assert (set(fetch.nearer), fetch.holders) == (set(COMMITTEE[1:]), (CANDIDATE.peer_id,))

@@ -46,6 +46,8 @@ class Rounds:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
+        self.spent_since_start = 0
+        """How often :meth:`spend` has recorded something."""
 
     def spend(self, spent: SpentRound) -> bool:
         """Spends the round on exactly this purpose. Returns False if it was spent on another: then nothing may be released.
@@ -86,6 +88,7 @@ class Rounds:
                         for candidate, digest in digests.items()
                     ],
                 )
+                self.spent_since_start += 1
                 return True
             *before, stored_members, quorum_count = row
             if tuple(before) != purpose:
@@ -95,6 +98,7 @@ class Rounds:
             if quorum_count > 1 or not is_one_more(msgspec.msgpack.decode(stored_members), spent.quorum):
                 return False
             database.execute("UPDATE rounds SET members=?, asked=2 WHERE round=?", (members, spent.round))
+            self.spent_since_start += 1
             return True
 
     def is_spent(self, round: RoundId) -> bool:

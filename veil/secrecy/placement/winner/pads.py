@@ -2,7 +2,8 @@
 
 A pad's plaintext, its *table* of random values, is in this process's memory and nowhere else. Telemetry is sent as a difference
 from that table. Two differences under one pad would reveal how the two vectors that they hide differ, so a journal that is lost,
-or rolled back, must not bring a pad back: a node that restarts makes new ones.
+or rolled back, must not bring a pad back: a node that restarts makes new ones. So does one whose clock has jumped, because it may
+have resumed from a snapshot of its memory.
 """
 
 import logging
@@ -45,6 +46,9 @@ UPLOAD_S = 300.0
 
 FAILED_S = 30.0
 """How long to wait after a batch could not be made."""
+
+PAUSE_S = 30.0
+"""A node gives up its pads if its clock moves further than this between two looks at them."""
 
 
 def maker(cluster: bytes, peer: PeerId) -> bytes:
@@ -93,6 +97,8 @@ class OwnPads:
         self._batches: list[_Batch] = []
         """The batches, oldest first."""
         self._making = False
+        self._is_making_outdated = False
+        self._looked_s = local.wall_s()
         self._again_s = float("-inf")
         self._seen: set[PeerId] = set()
         """The members that were seen alive since this node started."""
@@ -168,14 +174,24 @@ class OwnPads:
         )
 
     def _take_next(self, parts: EpochParts | None) -> tuple[_Batch, int] | None:
+        self._give_up_after_pause()
         for batch in self._batches:
             if parts is not None and batch.epoch == parts.key_epoch.epoch and batch.left and self._is_held(batch, parts):
                 batch.used += 1
                 return batch, batch.used - 1
         return None
 
+    def _give_up_after_pause(self) -> None:
+        now_s = self.local.wall_s()
+        if abs(now_s - self._looked_s) > PAUSE_S:
+            self._is_making_outdated = self._making
+            for batch in self._batches:
+                batch.used = len(batch.made.pads)
+        self._looked_s = now_s
+
     def tick(self) -> Effects:
         """Makes the next batch when half of the last is used; asks members until they hold it."""
+        self._give_up_after_pause()
         epochs = (self.local.epoch, self.local.next_epoch())
         return self._forget() + [effect for parts in epochs if parts is not None for effect in self._prepare(parts)]
 
@@ -195,11 +211,14 @@ class OwnPads:
 
     def on_made(self, epoch: int, digest: Digest, made: OwnBatch | None) -> Effects:
         """Takes a new batch; ``made`` is None when it could not be made."""
+        self._give_up_after_pause()
+        is_outdated = self._is_making_outdated
         self._making = False
+        self._is_making_outdated = False
         if made is None:
             self._again_s = self.local.now() + FAILED_S
             return []
-        self._batches.append(_Batch(epoch, digest, made, self.local.now()))
+        self._batches.append(_Batch(epoch, digest, made, self.local.now(), used=len(made.pads) if is_outdated else 0))
         return self.tick()
 
     def on_seen(self, peer: PeerId) -> None:

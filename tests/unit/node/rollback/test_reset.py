@@ -1,0 +1,76 @@
+"""A node that starts from an older state has no token, no approval, and no journal that owns a key share."""
+
+import asyncio
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.doubles.clocks import HandClock
+from tests.doubles.disk_key import DISK_KEY
+from veil.api.signin.sign_ins import SignIns
+from veil.base.settings.groups import OidcSettings
+from veil.base.types import Epoch, Secret, SystemRandom
+from veil.client.sign_in import TokenWish
+from veil.errors import Unavailable
+from veil.host.datasets.approvals import Approval
+from veil.host.datasets.programs import DatasetProgram
+from veil.host.datasets.record import RecordEvent
+from veil.host.datasets.site import DatasetFiles
+from veil.model.store.journal import Journal
+from veil.node.rollback.reset import NOTICE, REQUEST, RESTORED, reset_if_requested
+from veil.secrecy.access.users import Unauthenticated
+
+
+def sign_ins_of(directory: Path, not_rolled_back: asyncio.Event | None = None) -> SignIns:
+    return SignIns(OidcSettings(), directory / "api", HandClock(), SystemRandom(), not_rolled_back)
+
+
+async def new_token(directory: Path) -> str:
+    token, _ = await sign_ins_of(directory).tokens.for_program(TokenWish(role="view", namespace="", expires_seconds=3600), "node")
+    return token
+
+
+@pytest.mark.parametrize("request_text", [b"", RESTORED])
+async def test_tokens_and_approvals_are_void(tmp_path: Path, request_text: bytes) -> None:
+    token = await new_token(tmp_path)
+    files = DatasetFiles(tmp_path, None)
+    files.approvals.add(Approval(dataset="heart", program=DatasetProgram(image="app", digests=("sha256:1",)), by="ada", at_s=1.0))
+    files.approvals.add(Approval(dataset="lung", program=DatasetProgram(image="", digests=()), owner="0x1", by="ada", at_s=1.0))
+    reset_if_requested(tmp_path, 2.0)
+    assert sign_ins_of(tmp_path).credential(token)
+    assert len(files.approvals.all()) == 2
+
+    (tmp_path / REQUEST).write_bytes(request_text)
+    reset_if_requested(tmp_path, 2.0)
+    with pytest.raises(Unauthenticated):
+        sign_ins_of(tmp_path).credential(token)
+    assert files.approvals.all() == ()
+    assert [entry.dataset for entry in files.record.entries() if entry.event == RecordEvent.WITHDRAWN] == ["heart", "lung"]
+    assert ((tmp_path / NOTICE).exists(), (tmp_path / REQUEST).exists()) == (request_text != RESTORED, False)
+
+
+def test_the_journal_is_a_new_one_with_the_old_counters(tmp_path: Path) -> None:
+    with closing(Journal(tmp_path / "journal.db", DISK_KEY)) as old:
+        old.shares.put(Epoch(1), Secret(b"share"))
+        old.counters.raise_to("versions", 7)
+    (tmp_path / "channel-1.db").touch()
+    (tmp_path / "ceremony").mkdir()
+    (tmp_path / REQUEST).touch()
+    reset_if_requested(tmp_path, 2.0)
+    assert not [*tmp_path.glob("channel*"), *tmp_path.glob("ceremony")]
+    with closing(Journal(tmp_path / "journal.db", DISK_KEY)) as new:
+        assert (new.id != old.id, list(new.shares.epochs()), new.counters.value("versions")) == (True, [], 7)
+
+
+@pytest.mark.looptime
+async def test_a_token_waits_for_the_check(tmp_path: Path) -> None:
+    token = await new_token(tmp_path)
+    sign_ins = sign_ins_of(tmp_path, passed := asyncio.Event())
+    with pytest.raises(Unavailable, match="starting"):
+        sign_ins.credential(token)
+    waiting = asyncio.create_task(sign_ins.authenticate(token))
+    await asyncio.sleep(5)
+    assert not waiting.done()
+    passed.set()
+    assert (await waiting).is_valid()
