@@ -4,6 +4,7 @@ CONDA_helm := kubernetes-helm=4.2.0
 CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
 CONDA_kustomize := kustomize=5.8.1
 CONDA_minio := minio-server=2025.01.20.14.49.07
+CONDA_opentofu := opentofu=1.9.1 terraform-provider-kubernetes=3.0.1
 CONDA_restic := restic=0.18.1
 CONDA_sops := go-sops=3.13.1
 CONDA_stern := stern=1.34.0
@@ -16,6 +17,7 @@ DEB_squid := squid-openssl squid-common squid-langpack libecap3 libltdl7 libtdb1
 DEB_wireguard-go := wireguard-go
 GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
 GO_PACKAGES_cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.38.27
+GO_PACKAGES_configmap-reload := github.com/jimmidyson/configmap-reload@v0.15.0
 GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
 GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
 MAVEN_keycloak := org.keycloak:keycloak-quarkus-dist:26.7.3:tar.gz
@@ -51,7 +53,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes .setup/torch $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes .setup/opentofu .setup/torch $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }
@@ -104,9 +106,10 @@ $(GETH): | .setup/geth/modules
 $(COMETBFT): | .setup/cometbft/modules
 $(CONTAINERD_PROGRAMS): | .setup/containerd/modules
 .setup/kube-router/bin/kube-router: | .setup/kube-router/modules
+.setup/configmap-reload/bin/configmap-reload: | .setup/configmap-reload/modules
 # These flags leave out what takes the compiler longest. `veil chain install` uses the same.
 GO_QUICK := -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
-$(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router:
+$(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router .setup/configmap-reload/bin/configmap-reload:
 	@echo "==> $(@F) in $(@D)"; \
 		GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
 		go install $(GO_QUICK) $(GO_PACKAGES_$(TOOL))
@@ -181,6 +184,15 @@ vpath %.txt tests/programs tests/virtual_node
 	@echo "==> $* in $@"
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
 	@touch $@
+
+# The root of the guests' image: Debian 12 with unmodified programs.
+.setup/guests.tar: tests/guests/debian.txt | .setup
+	@echo "==> Debian's programs in $@"
+	@SUDO="$(SUDO)" packaging/install-debian packaging/image/tools.txt
+	@mmdebstrap --quiet --variant=apt --format=tar --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/doc/*' \
+		--dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/lib/jvm/*/jmods/*' \
+		--include="$$(grep -v '^#' $< | paste -sd,)" --customize-hook='rm "$$1/etc/hostname" "$$1/etc/resolv.conf"' bookworm $@.new
+	@mv $@.new $@
 
 # The programs of the three uses. They are compiled, as in an image that pip has made: containers start them often.
 .setup/uses/%: tests/uses/%.txt | .setup/venv

@@ -67,7 +67,7 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 test-closed-sites-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/squid $(GETH) $(COMETBFT) image ## by its guide: a real Kubernetes joins a founded cluster, and runs a partner's replica, also through a proxy (ten minutes; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/kubernetes/founded
 
-test-inside: setup .setup/kubernetes ## what a program sees of its Pod, on Veil and on a real Kubernetes; it writes the page of differences (five minutes; SEED= other texts; root)
+test-inside: setup .setup/kubernetes ## what a program sees of its Pod, and what happens next, on Veil and on a real Kubernetes; it writes the page of differences (ten minutes; SEED= other texts; root)
 	@$(BIN)/python -m bench.inside --seed "$${SEED:-1}"
 
 test-rules: setup .setup/kubernetes ## generated patches, applies, selectors, quantities, durations and JSONPath give what kubectl and a real API server give (three minutes; SEED= replays; root)
@@ -110,6 +110,9 @@ test-closed-sites: setup $(CLOSED_SITES) .setup/uses/flower .setup/uses/scikit-l
 test-uses: setup .setup/torch .setup/cdi $(GETH) $(COMETBFT) .setup/uses/flower .setup/uses/scikit-learn ## by their guides, on founded clusters: a study with Flower, training with torchrun, GPUs, a node at the edge (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/uses
+
+test-guests: setup .setup/guests.tar .setup/configmap-reload/bin/configmap-reload .setup/opentofu ## Debian's PostgreSQL, Redis Cluster, nginx, gunicorn, Java, Node and Open MPI as guests on a founded cluster, and OpenTofu twice (15 minutes; root)
+	@$(PYTEST) tests/guests
 
 test-marked-words: setup ## a marked word in every field of every kind on a founded cluster, and what others read of them (five minutes; root)
 	@VEIL_TEST_CLUSTER=founded $(PYTEST) tests/e2e/founded/test_marked_words.py

@@ -9,15 +9,21 @@ import tempfile
 from functools import partial
 
 from bench.inside.differences import compared, faults, page
-from bench.inside.facts import Facts, probed
+from bench.inside.facts import Facts, Kubectl, probed
+from bench.inside.later import happened
 from bench.kubernetes.cluster import kubernetes, unavailable
 from bench.kubernetes.image import CHECKOUT
 from bench.kubernetes.machine import SEARCH_PATH
+from bench.kubernetes.storage import add_storage
 from bench.mesh.wires import wires
 from tests.storms.machine import VEIL
 
 PAGE = CHECKOUT / "docs/reference/inside-a-pod.md"
 FACTS = CHECKOUT / ".artifacts/inside.json"
+
+
+def facts_of(kubectl: Kubectl, seed: int) -> Facts:
+    return probed(kubectl, seed) | happened(kubectl)
 
 
 def on_veil(seed: int) -> Facts:
@@ -29,7 +35,7 @@ def on_veil(seed: int) -> Facts:
 
         try:
             run(*VEIL, "dev", "up", "--nodes=2", f"--dir={home}/dev")
-            return probed(partial(run, "kubectl"), seed)
+            return facts_of(partial(run, "kubectl"), seed)
         finally:
             run(*VEIL, "dev", "down", f"--dir={home}/dev")
 
@@ -42,7 +48,8 @@ def main() -> int:
         parser.error(why)
     with wires() as network, kubernetes(network, nodes=1) as cluster:
         version = json.loads(cluster.kubectl("get", "--raw=/version"))
-        theirs = probed(cluster.kubectl, seed)
+        add_storage(cluster)
+        theirs = facts_of(cluster.kubectl, seed)
     comparisons = compared(theirs, on_veil(seed))
     FACTS.parent.mkdir(exist_ok=True)
     FACTS.write_text(json.dumps(comparisons, indent=1))

@@ -31,7 +31,8 @@ _HEAD = """# A Pod from the inside
 `make test-inside` writes this page. It runs `bench/inside/probe.sh` in single Pods, a Deployment, a StatefulSet,
 a DaemonSet, Jobs and a CronJob, and a shorter one by `kubectl debug`. It does so on a plain development cluster and on
 Kubernetes {version}, both with containerd. The probe reads names, the hosts file, DNS records, variables, 300 seeded texts with
-`$`, and what the containers share.
+`$`, and what the containers share. It also compares what happens later: a start that fails under each restart policy, use above a
+request, a second version with `fsGroup` on the first one's claim, and a Service for each label of a Pod.
 [The rules of a Pod](template.md#the-rules-of-a-pod) says which objects this holds for, and what the probe does not cover.
 
 {same:,} of {total:,} values are the same. The table has one example for each reason of the others. A `;` separates lines.

@@ -34,18 +34,22 @@ printf 'process 1\t%s\n' "$(cat /proc/1/comm)"; printf 'files of the target\t%s\
 def probed(in_cluster: Kubectl, seed: int) -> Facts:
     """Returns what the first Pod of each case sees."""
     kubectl = partial(in_cluster, f"--namespace={NAMESPACE}")
-    kubectl("create", "namespace", NAMESPACE)
+    apply(kubectl, NAMESPACE, objects(seed))
+    return _facts_in(kubectl)
+
+
+def apply(kubectl: Kubectl, namespace: str, items: list[Obj]) -> None:
+    """Applies ``items``, after the namespace and its account."""
+    before = [{"kind": "Namespace", "metadata": {"name": namespace}}, {"kind": "ServiceAccount", "metadata": {"name": "default"}}]
     with tempfile.NamedTemporaryFile("w") as file:
-        account = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}}
-        json.dump({"apiVersion": "v1", "kind": "List", "items": [account, *objects(seed)]}, file)
+        json.dump({"apiVersion": "v1", "kind": "List", "items": [*({"apiVersion": "v1", **obj} for obj in before), *items]}, file)
         file.flush()
         kubectl("apply", "--server-side", f"--filename={file.name}")
-    return _facts_in(kubectl)
 
 
 def _facts_in(kubectl: Kubectl) -> Facts:
     """Waits for the Pods of all cases, and probes them."""
-    pods = _until(partial(_ready_pods, kubectl))
+    pods = until(partial(_ready_pods, kubectl))
     addresses = {pod["status"]["podIP"]: "POD ADDRESS" for of_case in pods.values() for pod in of_case}
     facts = {}
     for case, (pod, *_) in pods.items():
@@ -57,11 +61,11 @@ def _facts_in(kubectl: Kubectl) -> Facts:
         output = output.replace(name, "POD") if case in _WITH_DRAWN_NAMES else output
         facts[case] = _read(output, addresses | {pod["status"]["podIP"]: "OWN ADDRESS"})
     kubectl("debug", "pod", f"--image={BUSYBOX_IMAGE}", "--container=debug", "--target=main", "--", "sh", "-c", _DEBUG)
-    _until(lambda: kubectl("get", "pod/pod", "--output=jsonpath={.status.ephemeralContainerStatuses[*].state.terminated}"))
+    until(lambda: kubectl("get", "pod/pod", "--output=jsonpath={.status.ephemeralContainerStatuses[*].state.terminated}"))
     return facts | {"debug": _read(kubectl("logs", "pod", "--container=debug"), {})}
 
 
-def _until(check: Callable[[], T]) -> T:
+def until(check: Callable[[], T]) -> T:
     """Looks rarely, because each look starts kubectl."""
     retrying = Retrying(retry=retry_if_not_result(bool), wait=wait_fixed(5), stop=stop_after_delay(READY_DEADLINE_S))
     return retrying(check)

@@ -24,21 +24,21 @@ def objects(seed: int) -> list[Obj]:
     indexed = {"completionMode": "Indexed", "completions": 2, "parallelism": 2}
     schedule = {"schedule": "* * * * *", "concurrencyPolicy": "Forbid"}
     return [
-        _object("v1", "ConfigMap", "probe", data={"probe.sh": Path(__file__).with_name("probe.sh").read_text()}),
-        _object("v1", "ConfigMap", "values", data={"SIGNS": "$$ $(A) $$(A) $", "EXTENDED": "first"}),
+        manifest("v1", "ConfigMap", "probe", data={"probe.sh": Path(__file__).with_name("probe.sh").read_text()}),
+        manifest("v1", "ConfigMap", "values", data={"SIGNS": "$$ $(A) $$(A) $", "EXTENDED": "first"}),
         _service("plain", "deployment"),
         *(
             _service(*pair, clusterIP="None")
             for pair in (("set", "set"), ("ranks", "indexed"), ("sub", "named"), ("empty", "none"))
         ),
-        _object("batch/v1", "CronJob", "cron", spec=schedule | {"jobTemplate": {"spec": _template("cron", alone | ending)}}),
-        _object("v1", "Pod", "pod", spec=pod),
-        _object("v1", "Pod", "named", spec=pod | named),
-        _lasting("Deployment", "deployment", pod),
-        _lasting("StatefulSet", "set", alone, serviceName="set", replicas=2, podManagementPolicy="Parallel"),
-        _lasting("DaemonSet", "daemon", alone),
-        _object("batch/v1", "Job", "job", spec=_template("job", alone | ending)),
-        _object("batch/v1", "Job", "indexed", spec=indexed | _template("indexed", alone | ending | {"subdomain": "ranks"})),
+        manifest("batch/v1", "CronJob", "cron", spec=schedule | {"jobTemplate": {"spec": _template("cron", alone | ending)}}),
+        manifest("v1", "Pod", "pod", spec=pod),
+        manifest("v1", "Pod", "named", spec=pod | named),
+        lasting("Deployment", "deployment", pod),
+        lasting("StatefulSet", "set", alone, serviceName="set", replicas=2, podManagementPolicy="Parallel"),
+        lasting("DaemonSet", "daemon", alone),
+        manifest("batch/v1", "Job", "job", spec=_template("job", alone | ending)),
+        manifest("batch/v1", "Job", "indexed", spec=indexed | _template("indexed", alone | ending | {"subdomain": "ranks"})),
     ]
 
 
@@ -47,7 +47,7 @@ def _pod(seed: int) -> Obj:
     texts = ["".join(chance.choices(_PIECES, k=chance.randint(1, 7))) for _ in range(300)]
     shared = {"name": "shared", "mountPath": "/shared"}
     mounts = [shared, *({"name": name, "mountPath": f"/{name}"} for name in ("probe", "downward"))]
-    main = _container("main", *PROBE, "stay") | {
+    main = container("main", *PROBE, "stay") | {
         "args": ["a$$b", *texts[50:]],
         "envFrom": [{"configMapRef": {"name": "values"}}],
         "env": _variables(texts[:50]),
@@ -65,8 +65,8 @@ def _pod(seed: int) -> Obj:
     items = [{"path": path, "fieldRef": {"fieldPath": field}} for path, field in fields.items()]
     return {
         "terminationGracePeriodSeconds": 1,
-        "initContainers": [_container("first", "touch", "/dev/shm/first")],
-        "containers": [main, _container("side", "sh", "-c", _SIDE) | {"volumeMounts": [shared]}],
+        "initContainers": [container("first", "touch", "/dev/shm/first")],
+        "containers": [main, container("side", "sh", "-c", _SIDE) | {"volumeMounts": [shared]}],
         "volumes": [
             {"name": "shared", "emptyDir": {}},
             {"name": "probe", "configMap": {"name": "probe"}},
@@ -89,22 +89,22 @@ def _variables(texts: list[str]) -> list[Obj]:
     ]
 
 
-def _container(name: str, *command: str) -> Obj:
+def container(name: str, *command: str) -> Obj:
     return {"name": name, "image": BUSYBOX_IMAGE, "command": list(command)}
 
 
-def _object(version: str, kind: str, name: str, **parts: Obj) -> Obj:
+def manifest(version: str, kind: str, name: str, **parts: Obj) -> Obj:
     return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "labels": {"case": name}}, **parts}
 
 
 def _service(name: str, case: str, **spec: str) -> Obj:
     ports = [{"name": "web", "port": 8080}]
-    return _object("v1", "Service", name, spec={"selector": {"case": case}, "ports": ports, **spec})
+    return manifest("v1", "Service", name, spec={"selector": {"case": case}, "ports": ports, **spec})
 
 
 def _template(case: str, pod: Obj) -> Obj:
     return {"template": {"metadata": {"labels": {"case": case}}, "spec": pod}}
 
 
-def _lasting(kind: str, case: str, pod: Obj, **spec: object) -> Obj:
-    return _object("apps/v1", kind, case, spec={"selector": {"matchLabels": {"case": case}}, **_template(case, pod), **spec})
+def lasting(kind: str, case: str, pod: Obj, **spec: object) -> Obj:
+    return manifest("apps/v1", kind, case, spec={"selector": {"matchLabels": {"case": case}}, **_template(case, pod), **spec})
