@@ -8,13 +8,16 @@ Source: the OCI distribution specification 1.0; Docker's token authentication.
 import asyncio
 import re
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, suppress
 from email.utils import parsedate_to_datetime
+from functools import partial
+from typing import TypeVar
 from urllib.parse import quote, urljoin, urlsplit
 
 import msgspec
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, stop_after_attempt, wait_random_exponential
+from yarl import URL
 
 from veil.base.outbound.answers import ServerAnswer
 from veil.base.outbound.hosts import Hosts
@@ -33,6 +36,7 @@ BLOB_PAUSE_S = 1.0
 CONNECT_TIMEOUT_S = 10.0
 READ_TIMEOUT_S = 30.0
 MAX_REDIRECTS = 5
+TAGS_PER_PAGE = 1000
 TAG_PAGES_MAX = 100
 PAUSE_MAX_S = 20.0
 """A registry that asks for a longer pause than this before the next request is left alone for now."""
@@ -53,10 +57,16 @@ _NO_REFERRERS = (*_NO_TAG, 400, 405, 406)
 _NO_HEAD = (400, 401, 403, 404, 405, 501)
 """After these answers to a HEAD, a GET finds out more: the registry may not know HEAD, and has no body for its reason."""
 
+_NO_LAST = (400, 404, 405)
+"""What registries answer that accept no tag as the start of a page."""
+
 _ACCEPT = {"Accept": ", ".join((*MANIFEST_TYPES, *INDEX_TYPES))}
 _DIGEST_HEADER = "Docker-Content-Digest"
 _SCHEME = re.compile(r"(?:^|,)\s*(\w+)\s+(?=\w+=)")
 _FIELD = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s",]+))')
+_NEXT_LINK = re.compile(r'<([^<>]*)>[^<]*;\s*rel\s*=\s*"?next\b', re.IGNORECASE)
+
+T = TypeVar("T")
 
 
 class _TryAgain(Exception):
@@ -140,21 +150,54 @@ class RegistrySource:
         """Returns the index of what refers to a manifest; None if the registry gives no such lists. Not yet verified."""
         return (await self._manifest(digest, kind="referrers", absent=_NO_REFERRERS))[0] or None
 
+    async def listed_digest(self) -> str:
+        """Returns the digest that the registry reports for the reference; empty if it reports none. This counts as no pull."""
+        return await self._retried(partial(self._digest_at, f"/v2/{self._repository}/manifests/{self._reference.digest_or_tag}"))
+
     async def tags(self) -> list[str]:
-        """Returns the repository's tags. A registry may cut its pages short, so this reads on until a page has no new tag."""
+        """Returns the repository's tags, from all pages.
+
+        A page names the next in its Link header. Only a full page may lack one and still have a successor. Amazon's ECR
+        refuses a tag as ``last``, so a refusal of that request ends the list.
+        """
         tags: dict[str, None] = {}
-        query = ""
+        first = f"/v2/{self._repository}/tags/list?n={TAGS_PER_PAGE}"
+        path = first
+        refusals: Sequence[int] = ()
         for _ in range(TAG_PAGES_MAX):
-            raw, _ = await self._manifest(f"list?n=1000{query}", kind="tags")
-            try:
-                page = msgspec.json.decode(raw, type=_Tags).tags or []
-            except msgspec.DecodeError as error:
-                raise self._unavailable("its list of tags is malformed") from error
-            if tags.keys() >= set(page):
-                return list(tags)
+            page, link = await self._retried(partial(self._page_of_tags, path, refusals))
+            has_news = not tags.keys() >= set(page)
             tags |= dict.fromkeys(page)
-            query = f"&last={quote(page[-1], safe='')}"
+            if link:
+                path = self._linked(path, link)
+                refusals = ()
+            elif has_news and len(page) >= TAGS_PER_PAGE:
+                path = f"{first}&last={quote(page[-1], safe='')}"
+                refusals = _NO_LAST
+            else:
+                return list(tags)
         raise self._unavailable(f"over {TAG_PAGES_MAX} pages of tags")
+
+    async def _page_of_tags(self, path: str, refusals: Sequence[int]) -> tuple[list[str], str]:
+        """Returns the tags of one page, and its link to the next if it has one."""
+        async with self._ask("GET", path, {}, refusals) as response:
+            if response.status in refusals:
+                return [], ""
+            try:
+                page = await response.decode(_Tags, max_bytes=MAX_MANIFEST_BYTES)
+            except WireInvalid as error:
+                raise self._unavailable("its list of tags is malformed") from error
+        link = _NEXT_LINK.search(", ".join(response.headers.getall("Link", [])))
+        return page.tags or [], link[1] if link else ""
+
+    def _linked(self, path: str, link: str) -> str:
+        """Returns the path and query to which a link on the page at ``path`` leads."""
+        with suppress(ValueError):
+            here = URL(self._endpoint + path, encoded=True)
+            target = here.join(URL(link, encoded=True))
+            if (target.scheme, target.host, target.port) == (here.scheme, here.host, here.port):
+                return target.raw_path_qs
+        raise self._unavailable("its list of tags continues on another server")
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
         """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""
@@ -195,6 +238,14 @@ class RegistrySource:
     async def _manifest(self, wanted: str, *, kind: str = "manifests", absent: Sequence[int] = ()) -> tuple[bytes, str]:
         """Returns a manifest, or another document of this ``kind``, with its media type; empty if the status is in ``absent``."""
         path = f"/v2/{self._repository}/{kind}/{wanted}"
+
+        async def read() -> tuple[bytes, str]:
+            return await self._cached_if_current(path) or await self._fetch_manifest(path, absent)
+
+        return await self._retried(read)
+
+    async def _retried(self, read: Callable[[], Awaitable[T]]) -> T:
+        """Returns what ``read`` gets in one of a few attempts. Raises ImageUnavailable."""
         try:
             async for attempt in AsyncRetrying(
                 stop=stop_after_attempt(ATTEMPTS),
@@ -203,7 +254,7 @@ class RegistrySource:
                 reraise=True,
             ):
                 with attempt:
-                    return await self._cached_if_current(path) or await self._fetch_manifest(path, absent)
+                    return await read()
         except LimitExceeded as error:
             raise ImageUnavailable(f"a manifest of over {MAX_MANIFEST_BYTES} bytes", hint="this image cannot be used") from error
         except (RequestFailed, TimeoutError, _TryAgain) as error:
@@ -216,8 +267,11 @@ class RegistrySource:
         """Returns the manifest that came from ``path`` before, if the registry says that it would send the same."""
         if (known := self._known.get(self._endpoint + path)) is None:
             return None
+        return known if await self._digest_at(path) == sha256(known[0]) else None
+
+    async def _digest_at(self, path: str) -> str:
         async with self._ask("HEAD", path, _ACCEPT, _NO_HEAD) as response:
-            return known if response.status == 200 and response.headers.get(_DIGEST_HEADER) == sha256(known[0]) else None
+            return response.headers.get(_DIGEST_HEADER, "") if response.status == 200 else ""
 
     async def _fetch_manifest(self, path: str, absent: Sequence[int]) -> tuple[bytes, str]:
         async with self._ask("GET", path, _ACCEPT, absent) as response:
