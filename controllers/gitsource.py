@@ -192,5 +192,7 @@ async def source_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
     source: Any = event["object"]
     if event["type"] == "DELETED":
         _controller(memo).on_gone(source)
+        if "folder" not in memo:  # a node removes its own: there this event also comes when another node acts
+            await memo.git_repositories.forget(source)
     else:
         _controller(memo).on_changed(source)

@@ -8,6 +8,7 @@ import aiohttp
 import pytest
 
 from bench.git_server import certificates
+from tests.integration.gitops.chart_servers import ChartServer, serving
 from tests.integration.gitops.git_servers import HttpsServer, SshServer, Work, ssh_server
 from veil.features.gitops.fetch.checkout import checkout
 from veil.features.gitops.fetch.fetchd import FetchAnswer
@@ -37,6 +38,12 @@ def https(work: Work, certificate_folder: Path) -> Iterator[HttpsServer]:
 def sshd(request: pytest.FixtureRequest, work: Work, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SshServer]:
     """Its parameter: whether it lets clients ask for version 2 of the protocol."""
     with ssh_server(work.bare.parent, tmp_path_factory.mktemp("ssh"), version_2=getattr(request, "param", True)) as server:
+        yield server
+
+
+@pytest.fixture
+def charts() -> Iterator[ChartServer]:
+    with serving() as server:
         yield server
 
 

@@ -2,29 +2,20 @@
 
 import base64
 import hashlib
-import io
 import json
-import ssl
 import subprocess
-import tarfile
-import tempfile
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from bench.git_server import PASSWORD, USER
 from tests.doubles.manifests import marked
+from tests.integration.gitops.chart_servers import ChartServer, chart, packed, release, serving, specs
 from tests.integration.gitops.git_servers import HttpsServer, Work, workload
-from tests.integration.gitops.real_programs import KEY, OTHER_KEY, PATH, SECRET, encrypted, needs_programs
+from tests.integration.gitops.real_programs import OTHER_KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.features.gitops.memory_commit import MemoryCommit, config, flux
 from veil.base.confinement import jail
 from veil.base.outbound.hosts import Hosts
-from veil.base.types import Obj, Secret
 from veil.errors import InvalidInput, LimitExceeded, ManifestInvalid, RenderFailed
 from veil.features.gitops.checks import render_finding
 from veil.features.gitops.fetch.downloads import Downloads
@@ -36,109 +27,12 @@ from veil.features.gitops.render.programs import RenderPrograms
 
 pytestmark = needs_programs
 
-LOOPBACK = Hosts(("127.0.0.1",))
 OWN = {"kind": "GitRepository", "name": "flux-system"}
 LOGIN = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
-TEMPLATE = config("{{ .Release.Name }}", version="{{ .Chart.Version }}", word="{{ .Values.word }}")
-
-
-def specs(files: dict[str, str], hosts: Hosts = LOOPBACK, followed: Any = None, key: str = KEY) -> dict[str, Obj]:
-    """Returns the specs that the folder `live` describes, by name."""
-    with tempfile.TemporaryDirectory() as folder, Downloads(hosts, Path(folder), followed) as servers:
-        scope = BuildScope("live", name="shop", age_key=Secret(key.encode()))
-        rendered = render(MemoryCommit(files), scope, servers, RenderPrograms(PATH))
-    return {given.obj["metadata"]["name"]: given.obj["spec"] for given in rendered.objects}
-
-
-def chart(folder: str, template: str = TEMPLATE, **fields: Any) -> dict[str, str]:
-    head = {"apiVersion": "v2", "name": folder or "chart", "version": "1.0.0"} | fields
-    return {str(Path(folder, "Chart.yaml")): json.dumps(head), str(Path(folder, "templates/all.yaml")): template}
 
 
 def secret(name: str, **texts: str) -> str:
     return f"apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\nstringData: {json.dumps(texts)}\n"
-
-
-def packed(files: dict[str, str]) -> bytes:
-    archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode="w:gz") as tar:
-        for name, text in files.items():
-            member = tarfile.TarInfo(name)
-            member.size = len(text)
-            tar.addfile(member, io.BytesIO(text.encode()))
-    return archive.getvalue()
-
-
-class ChartRequest(BaseHTTPRequestHandler):
-    server: "ChartServer"
-
-    def do_GET(self) -> None:
-        self.server.asked.append(self.path)
-        if self.headers.get("Authorization") != self.server.authorization:
-            self.send_response_only(401)
-            self.send_header("WWW-Authenticate", 'Basic realm="charts"')
-            self.end_headers()
-            return
-        content = self.server.files.get(self.path.partition("?")[0], b"")
-        self.send_response_only(302 if isinstance(content, str) else 200 if content else 404)
-        if isinstance(content, str):
-            self.send_header("Location", content)
-        self.end_headers()
-        self.wfile.write(content if isinstance(content, bytes) else b"")
-
-
-class ChartServer(HTTPServer):
-    """Serves the chart `db` as a chart repository and as a registry. A text among ``files`` is a redirect."""
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), ChartRequest)
-        self.address, versions, entries = f"127.0.0.1:{self.server_port}", ["1.9.0", "1.10.0", "1.11.0-rc.1", "2.0.0"], []
-        self.asked: list[str] = []
-        self.authorization: str | None = None
-        """It refuses any other, also where it wants none."""
-        self.files: dict[str, bytes | str] = {"/v2/db/tags/list": json.dumps({"tags": versions}).encode()}
-        for version in versions:
-            archive = packed(
-                chart("db", version=version)
-                | {
-                    "db/values.yaml": "word: none",
-                    "db/values.schema.json": json.dumps({"$ref": f"http://{self.address}/schema.json"}),
-                }
-            )
-            digest = hashlib.sha256(archive).hexdigest()
-            layer = {"mediaType": "application/vnd.cncf.helm.chart.content.v1.tar+gzip", "digest": f"sha256:{digest}"}
-            self.files[f"/v2/db/manifests/{version}"] = json.dumps({"layers": [layer | {"size": len(archive)}]}).encode()
-            self.files |= {f"/v2/db/blobs/sha256:{digest}": archive, f"/{version}.tgz": f"/v2/db/blobs/sha256:{digest}"}
-            entries.append({"version": version, "digest": digest, "urls": [f"{version}.tgz"]})
-        self.files["/index.yaml"] = json.dumps({"entries": {"db": entries}}).encode()
-
-
-@contextmanager
-def serving(certificates: Path | None = None) -> Iterator[ChartServer]:
-    with ChartServer() as server:
-        if certificates:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certificates / "server.pem", certificates / "server.key")
-            server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
-        try:
-            yield server
-        finally:
-            server.shutdown()
-
-
-@pytest.fixture
-def charts() -> Iterator[ChartServer]:
-    with serving() as server:
-        yield server
-
-
-def release(url: str, **spec: Any) -> dict[str, str]:
-    wanted = {"chart": "db", "version": "1.x", "sourceRef": {"kind": "HelmRepository", "name": "charts"}}
-    return {
-        "live/a.yaml": flux("HelmRelease", "db", chart={"spec": wanted}, **spec),
-        "sources/b.yaml": flux("HelmRepository", "charts", url=url),
-    }
 
 
 @pytest.mark.parametrize("scheme", ["http", "oci"])
@@ -151,7 +45,7 @@ def test_a_release_has_the_newest_chart_of_its_range_from_an_allowed_server(char
 
 
 def test_a_redirect_is_under_the_address_rules_and_an_archive_has_its_digest(charts: ChartServer) -> None:
-    charts.files["/1.10.0.tgz"] = f"http://{charts.address}/2.0.0.tgz"
+    charts.files["/db-1.10.0.tgz"] = f"http://{charts.address}/db-2.0.0.tgz"
     with pytest.raises(RenderFailed, match="not a public server"):
         specs(release(f"http://localhost:{charts.server_port}"), Hosts(("localhost",)))
     with pytest.raises(RenderFailed, match="digest"):
@@ -161,7 +55,7 @@ def test_a_redirect_is_under_the_address_rules_and_an_archive_has_its_digest(cha
 def test_the_login_of_a_chart_repository_goes_to_no_other_server(certificate_folder: Path) -> None:
     with serving(certificate_folder) as private, serving(certificate_folder) as storage:
         private.authorization, storage.files = f"Basic {LOGIN}", dict(private.files)
-        private.files["/1.10.0.tgz"] = f"https://localhost:{storage.server_port}/1.10.0.tgz"
+        private.files["/db-1.10.0.tgz"] = f"https://localhost:{storage.server_port}/db-1.10.0.tgz"
         files = {
             "live/a.yaml": flux("HelmRelease", "db", chartRef={"kind": "HelmChart", "name": "db"}),
             "live/b.yaml": flux("HelmChart", "db", chart="db", version="1.x", sourceRef={"kind": "HelmRepository", "name": "a"}),

@@ -47,6 +47,8 @@ files:
   - { name: lending.json, since: "0.9.0" }
   # JSON with the tag guest-book/1: stays, deadlines and a forced drain; what cannot be read begins again
   - { name: guest-book.json, since: "0.9.0" }
+  # what each GitSource has fetched: files by digest, and JSON records of them; what cannot be read is fetched again
+  - { name: git/sources/, since: "0.10.0" }
   # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/cli/node_backup/contents.py saves.
   # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
   - { name: what veil node backup writes, version: 1, since: "0.9.0" }

@@ -15,6 +15,7 @@ from veil.base.processes.child import OUTSIDE, environment
 from veil.errors import FetchTimeout, GitUnavailable, VeilError
 from veil.features.gitops.fetch import fetchd
 from veil.features.gitops.fetch.address import Remote
+from veil.features.gitops.fetch.answers import Keeping
 from veil.features.gitops.fetch.fetchd import AppliedCommit, FetchAnswer, FetchLimits, FetchRequest
 from veil.features.gitops.fetch.redaction import redacted
 from veil.features.gitops.fetch.refs import ResolvedRef
@@ -39,6 +40,7 @@ async def checkout(
     verify: Policy | None = None,
     applied: AppliedCommit | None = None,
     limits: FetchLimits | None = None,
+    keeping: Keeping | None = None,
 ) -> FetchAnswer:
     """Returns the objects of exactly ``resolved.commit``, wherever its ref points by now.
 
@@ -57,6 +59,7 @@ async def checkout(
             verify=verify,
             applied=applied or AppliedCommit(),
             limits=limits or FetchLimits(),
+            keeping=keeping,
         )
         answer = await _ask(request)
     if answer.failure:

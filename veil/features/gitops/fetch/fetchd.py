@@ -32,6 +32,7 @@ from veil.errors import (
 )
 from veil.features.gitops.fetch import partial_clone, signatures, transport
 from veil.features.gitops.fetch.address import Remote
+from veil.features.gitops.fetch.answers import Keeping
 from veil.features.gitops.fetch.commits import CommitTree
 from veil.features.gitops.fetch.downloads import Downloads
 from veil.features.gitops.fetch.redaction import redacted
@@ -79,6 +80,7 @@ class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     verify: signatures.Policy | None
     applied: AppliedCommit
     limits: FetchLimits
+    keeping: Keeping | None = None
 
 
 class FetchFailure(msgspec.Struct, frozen=True):
@@ -180,7 +182,10 @@ def _answer(request: FetchRequest) -> FetchAnswer:
                 hint="an old signature stays valid, so you have to confirm this commit",
             )
         tree = CommitTree(repository.object_store, commit.tree, fetcher.bring if fetcher else None)
-        with Downloads(request.remote.hosts, folder, (request.remote, resolved)) as servers:
+        remote = request.remote
+        with Downloads(
+            remote.hosts, folder, (remote, resolved), keeping=request.keeping, deadline_s=request.limits.deadline_s
+        ) as servers:
             rendered = render(tree, request.scope, servers, RenderPrograms(memory_bytes=request.limits.memory_bytes))
         return FetchAnswer(**msgspec.structs.asdict(rendered), signers=signers, history_rewritten=rewritten)
 

@@ -78,6 +78,13 @@ async def resolve_name(remote: Remote, name: str) -> str:
     raise RefNotFound(f"the repository has no {name}", hint="name a tag, a branch, or a commit by all 40 digits")
 
 
+async def tag_names(remote: Remote) -> list[str]:
+    """Returns the names of all tags. Raises what :func:`resolve` raises."""
+    async with connections(remote.hosts) as session, _answering(remote, "each tag", DEADLINE_S):
+        refs: Refs = await _choose_from_refs(remote, [TAGS], session, lambda refs: refs)
+    return [name.removeprefix(TAGS) for name in refs if name.startswith(TAGS) and not name.endswith(PEELED)]
+
+
 @contextlib.asynccontextmanager
 async def _answering(remote: Remote, ref: str, deadline_s: float) -> AsyncIterator[None]:
     try:

@@ -104,15 +104,16 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
             rendered.needless = [remark_without(remark, sops.secrets) for remark in check.needless]
     except LimitExceeded as error:
         problems.add(FieldError("", error.message, scope.path))
-    if servers.were_asked or scope.stored is not None:
-        rendered.fresh_s = min([FRESH_MAX_S, *inputs.intervals_s])
+    if servers.due_s is not None or scope.stored is not None:
+        rendered.fresh_s = min([FRESH_MAX_S, *inputs.intervals_s, FRESH_MAX_S if servers.due_s is None else servers.due_s])
     try:
         problems.raise_if_any()
     except ManifestInvalid as invalid:
         kind = RenderFailed if scope.in_sync and (rendered.fresh_s is not None or programs.may_do_better) else ManifestInvalid
         errors = [remark_without(error, sops.secrets) for error in invalid.errors]
         raise kind(errors, hint=without_secrets(invalid.hint, sops.secrets)) from None
-    rendered.warnings = [remark_without(remark, sops.secrets) for remark in dict.fromkeys(inputs.warnings)]
+    warnings = [*(FieldError("", text, scope.path) for text in servers.warnings), *inputs.warnings]
+    rendered.warnings = [remark_without(remark, sops.secrets) for remark in dict.fromkeys(warnings)]
     return rendered
 
 

@@ -4,6 +4,8 @@ Credentials are taken from the source for every request, so that a new token cou
 """
 
 import asyncio
+import shutil
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -13,8 +15,10 @@ from veil.base.outbound.sessions import Requests
 from veil.base.types import Obj, Secret
 from veil.errors import Forbidden, RewriteNeedsConfirmation
 from veil.features.gitops.fetch.address import Remote
+from veil.features.gitops.fetch.answers import Keeping
 from veil.features.gitops.fetch.checkout import checkout
 from veil.features.gitops.fetch.fetchd import AppliedCommit, FetchAnswer, FetchLimits
+from veil.features.gitops.fetch.fetched_files import store_of
 from veil.features.gitops.fetch.refs import TAGS, Ref, ResolvedRef
 from veil.features.gitops.fetch.remote import connections, resolve
 from veil.features.gitops.fetch.rendering import BuildScope
@@ -38,7 +42,7 @@ async def _owns_all(_: str) -> bool:
 
 
 class Repositories:
-    """Implements :class:`veil.features.gitops.sync.commit_reader.Git`. ``folder`` is this process' own, for what is fetched.
+    """Implements :class:`veil.features.gitops.sync.commit_reader.Git`. ``folder`` is the node's, for what is fetched.
 
     The author of a GitSource need not run the node that reads it. So ``local`` are the folders of this machine whose repositories
     may be read, and ``hosts`` the servers that may be asked besides public ones (:class:`veil.base.outbound.hosts.Hosts`).
@@ -52,10 +56,12 @@ class Repositories:
         local: Sequence[Path] = (),
         hosts: Sequence[str] = (),
         owns: Callable[[str], Awaitable[bool]] = _owns_all,
+        clock: Callable[[], float] = time.time,
     ) -> None:
         self._folder = folder
         self._listed = tuple(hosts)
         self._owns = owns
+        self._clock = clock
         self._local = [path.resolve() for path in local]
         self._sessions: dict[Hosts, Requests] = {}
         self._places = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - any source can fill it, and none waits beyond PATIENCE_S
@@ -91,6 +97,7 @@ class Repositories:
             age_key=Secret(key.encode()) if key else None,
             stored=stored,
         )
+        request = (spec.get("request") or {}).get("at", "")
         async with self._place():
             return await checkout(
                 remote,
@@ -100,7 +107,12 @@ class Repositories:
                 verify=Policy.of(spec["verify"]) if spec.get("verify") else None,
                 applied=AppliedCommit(commit=applied, ref=applied_ref, confirmed=confirmed),
                 limits=FetchLimits(deadline_s=_timeout_s(spec)),
+                keeping=Keeping(str(store_of(self._folder, source)), self._clock(), request),
             )
+
+    async def forget(self, source: Obj) -> None:
+        """Removes what the source has fetched."""
+        await asyncio.to_thread(shutil.rmtree, store_of(self._folder, source), ignore_errors=True)
 
     @asynccontextmanager
     async def _place(self) -> AsyncIterator[None]:

@@ -20,7 +20,7 @@ from veil.features.gitops.flux.artifacts import copy_into
 from veil.features.gitops.flux.specs import ArtifactCopy, FluxGeneratorSpec, FluxReference, FluxSourceSpec, spec_of
 from veil.features.gitops.render.archives import ArchiveTree, unpacked
 from veil.features.gitops.render.folders import FolderRenderer
-from veil.features.gitops.render.ports import SourceLogin
+from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, SourceLogin
 from veil.features.gitops.render.secrecy import forms_of
 from veil.model.kube_rules.duration import parse_duration
 from veil.model.kube_rules.selectors import dig
@@ -124,7 +124,11 @@ class FluxInputs:
         source = self.find(referrer, ref)
         spec = spec_of(source, FluxSourceSpec, self.warnings)
         if spec.suspend:
-            raise invalid(source, ("spec", "suspend"), "Veil keeps no copy of a source: pin its version, or suspend what uses it")
+            raise invalid(
+                source,
+                ("spec", "suspend"),
+                "another home node may have no copy of a source: pin its version, or suspend what uses it",
+            )
         return source, spec
 
     def login(self, source: BuiltObject, spec: FluxSourceSpec) -> SourceLogin:
@@ -138,7 +142,9 @@ class FluxInputs:
     def artifact(self, source: BuiltObject, spec: FluxSourceSpec) -> bytes:
         """Returns the archive of an OCIRepository."""
         media_type = spec.layer_selector.get("mediaType", "")
-        return self.renderer.servers.artifact(spec.url, _ref(spec), media_type, self.login(source, spec))
+        return self.renderer.servers.artifact(
+            spec.url, _ref(spec), media_type, self.login(source, spec), first_interval_s(spec.interval)
+        )
 
     def files_of(self, referrer: BuiltObject, ref: FluxReference) -> tuple[CommitFiles, str]:
         """Returns the files of a source, and the patterns of those that it ignores."""
@@ -157,7 +163,8 @@ class FluxInputs:
             raise InvalidInput(f"a {ref.kind} has no folders: name a GitRepository or an OCIRepository")
         if ref.name == BOOTSTRAP or servers.is_followed(spec.url, _ref(spec)):
             return self.files, spec.ignore
-        return self.files.beside(servers.repository(spec.url, _ref(spec), self.login(source, spec))), spec.ignore
+        tree = servers.repository(spec.url, _ref(spec), self.login(source, spec), first_interval_s(spec.interval))
+        return self.files.beside(tree), spec.ignore
 
     def _generate_artifact(self, referrer: BuiltObject, ref: FluxReference) -> CommitFiles:
         """Returns the files of an ExternalArtifact, as its ArtifactGenerator composes them. Raises InputMissing."""
@@ -179,6 +186,11 @@ class FluxInputs:
                 )
             copy_into(contents, copy, *self.files_of(generator, source))
         return self.files.beside(ArchiveTree(contents))
+
+
+def first_interval_s(*intervals: str) -> float:
+    """Returns the first of these intervals that is set, or the default."""
+    return next(map(parse_duration, filter(None, intervals)), INTERVAL_DEFAULT_S)
 
 
 def _sources_in(files: CommitFiles) -> list[BuiltObject]:

@@ -10,7 +10,7 @@ from veil.errors import InvalidInput, NotFound
 from veil.features.gitops.build.files import below
 from veil.features.gitops.build.objects import CHART
 from veil.features.gitops.build.origins import BuiltObject
-from veil.features.gitops.flux.inputs import ARTIFACT, FluxInputs
+from veil.features.gitops.flux.inputs import ARTIFACT, FluxInputs, first_interval_s
 from veil.features.gitops.flux.specs import FluxChartSpec, FluxReleaseSpec, spec_of
 from veil.features.gitops.flux.values import merged_values, parsed_values
 from veil.features.gitops.render.archives import ArchiveTree
@@ -85,7 +85,7 @@ def _drop_hook_events(objects: list[BuiltObject], suffixes: tuple[str, ...]) -> 
 
 def _chart(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> ChartFiles:
     if spec.chart and not spec.chart_ref:
-        return _named_chart(obj, spec.chart.spec, inputs)
+        return _named_chart(obj, spec.chart.spec, inputs, spec.interval)
     if spec.chart or not spec.chart_ref:
         raise InvalidInput("a HelmRelease needs either spec.chart or spec.chartRef")
     if spec.chart_ref.kind == "HelmChart":
@@ -98,13 +98,15 @@ def _chart(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Chart
     return chart_of(inputs.artifact(*inputs.source(obj, spec.chart_ref)))
 
 
-def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs) -> ChartFiles:
+def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs, release_interval: str = "") -> ChartFiles:
     """Returns the chart that ``spec`` names. Its ``valuesFiles``, if there are any, replace the chart's values.yaml."""
     servers = inputs.renderer.servers
     inputs.note_interval(spec.interval)
     if spec.source_ref.kind == "HelmRepository":
         source, repository = inputs.source(obj, spec.source_ref)
-        chart = chart_of(servers.chart(repository.url, spec.chart, spec.version, inputs.login(source, repository)))
+        index_interval = "" if repository.url.startswith("oci://") else repository.interval  # a registry has no index
+        interval_s = first_interval_s(index_interval, spec.interval, release_interval, repository.interval)
+        chart = chart_of(servers.chart(repository.url, spec.chart, spec.version, inputs.login(source, repository), interval_s))
         files = inputs.files.beside(ArchiveTree(chart))
     else:
         files, _ = inputs.files_of(obj, spec.source_ref)

@@ -23,7 +23,7 @@ from veil.features.gitops.build.tree import EntryKind
 from veil.features.gitops.render.charts import chart_in, chart_of, without_remote_schemas
 from veil.features.gitops.render.helm import KUBERNETES_VERSION
 from veil.features.gitops.render.output import objects_in, rendered_twice
-from veil.features.gitops.render.ports import OtherServers
+from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, OtherServers
 from veil.features.gitops.render.programs import WORK, RenderPrograms
 from veil.features.gitops.render.remote_bases import is_remote, remote_base
 from veil.features.gitops.render.secrecy import texts_in
@@ -41,6 +41,12 @@ _NAMING_FILES = (
     *_VALUES_FILES,
     "targetFilePath",
 )
+_HOLDING_FILES = ("patches", "patchesJson6902", "replacements", "openapi", "configMapGenerator", "secretGenerator", "helmCharts")
+"""Only inside these do the fields of _NAMING_FILES name files. In a chart's values they mean something else."""
+
+_URL = re.compile(r"(?:([^=/]+)=)?(https?://\S+)")
+"""Matches an address, with the key that a generator may give it."""
+
 _ORIGIN = "config.kubernetes.io/origin"
 _OWN_KIND = re.compile(rb"apiVersion\W+veil\.dev/")
 _COMMIT = "commit"
@@ -112,24 +118,21 @@ class KustomizeInput:
                         self._add_chart(folder, entry, str(dig(fields, ["helmGlobals", "chartHome"]) or "charts"))
             with self._problems.collected(kustomization, (field,)):
                 self._add_named(folder, {field: entries}, decrypts=field != "configMapGenerator")
+                fields[field] = self._fetched(folder, entries, field)
         self._files[join(folder.staged, NAMES[0])] = _as_file(fields)
 
     def _included(self, folder: _Folder, entry: str, depth: int, *, is_plugin: bool) -> str:
         """Adds what an entry names, and returns the entry by which the program finds it."""
         if "\n" in entry:
-            self._add_named(folder, [document.value for document in documents(entry)])
-            return entry
+            return self._plugins(folder, documents(entry)) or entry
         if is_remote(entry):
+            if (text := self._remote_manifests(entry)) is not None:
+                plugins = self._plugins(folder, documents(text)) if is_plugin else ""
+                return self._add_remote(folder, entry, plugins.encode() or text)
             mount = f"remote-{len(self._mounts)}"
-            if entry.startswith("http") and entry.partition("?")[0].endswith(SUFFIXES):
-                name = entry.partition("?")[0].rpartition("/")[2]
-                self._files[f"{mount}/{name}"] = self._servers.file(entry, {})
-                self._mounts[mount] = entry.partition("?")[0].removesuffix(name)
-                return relpath(f"/{mount}/{name}", f"/{folder.staged}")
             base = remote_base(entry)
-            target = _Folder(
-                folder.files.beside(self._servers.repository(base.url, {"name": base.ref}, {})), mount, below("", base.path)
-            )
+            tree = self._servers.repository(base.url, {"name": base.ref}, {}, INTERVAL_DEFAULT_S)
+            target = _Folder(folder.files.beside(tree), mount, below("", base.path))
             self._mounts[mount] = f"{base.url}//"
         else:
             target = folder._replace(path=below(folder.path, entry))
@@ -140,10 +143,50 @@ class KustomizeInput:
             self._files[target.staged] = text
             self.has_own_kinds = self.has_own_kinds or bool(_OWN_KIND.search(text))
             if is_plugin:
-                self._add_named(folder, [document.value for document in target.files.documents(real)])
+                self._files[target.staged] = self._plugins(folder, target.files.documents(real)).encode() or text
         elif target.staged not in self._seen:
             self._add(target, kustomization_of(target.files, real), depth + 1)
         return relpath(f"/{target.staged}", f"/{folder.staged}")
+
+    def _remote_manifests(self, entry: str) -> bytes | None:
+        """Returns the file that an entry names; None if it names a repository. kustomize tries both, in this order."""
+        if not entry.startswith(("https://", "http://")):
+            return None
+        try:
+            base = None if entry.partition("?")[0].endswith(SUFFIXES) else remote_base(entry)
+        except InvalidInput:
+            base = None
+        return (self._servers.file_or_base(entry, base) or None) if base else self._servers.file(entry)
+
+    def _add_remote(self, folder: _Folder, url: str, content: bytes) -> str:
+        """Adds a fetched file, and returns the path by which the program finds it."""
+        mount = f"remote-{len(self._mounts)}"
+        place, _, name = url.partition("?")[0].rstrip("/").rpartition("/")
+        self._mounts[mount] = f"{place}/"
+        self._files[f"{mount}/{name}"] = content
+        return relpath(f"/{mount}/{name}", f"/{folder.staged}")
+
+    def _plugins(self, folder: _Folder, configurations: Sequence[Located]) -> str:
+        """Adds the files that transformers and generators name. Returns their new text if they name an address."""
+        values = [configuration.value for configuration in configurations]
+        self._add_named(folder, values)
+        fetched = self._fetched(folder, values, None)
+        return "" if fetched == values else "".join(f"---\n{_as_file(value).decode()}\n" for value in fetched)
+
+    def _fetched(self, folder: _Folder, value: Any, field: str | None) -> Any:
+        """Adds the files that a field, or a whole document, names by address. Returns its value with paths in their place."""
+        if isinstance(value, list):
+            return [self._fetched(folder, item, field) for item in value]
+        if isinstance(value, dict) and field in (None, *_HOLDING_FILES):
+            return {name: self._fetched(folder, inner, name) for name, inner in value.items()}
+        if not (isinstance(value, str) and field in _NAMING_FILES and (match := _URL.fullmatch(value))):
+            return value
+        key, url = match.groups()
+        content = self._servers.file(url)
+        if field in _VALUES_FILES and any(ciphertexts(content.decode(errors="replace"))):
+            raise InvalidInput(f"{url.partition('?')[0]} {UNOPENED}")
+        path = self._add_remote(folder, url, content)
+        return f"{key}={path}" if key else path
 
     def _add_named(self, folder: _Folder, value: Any, *, decrypts: bool = True, field: str = "") -> None:
         """Adds the files that patches, generators and the like name. The program reports those that are missing."""
@@ -169,7 +212,8 @@ class KustomizeInput:
         except NotFound:
             if not repository:
                 raise
-            chart = chart_of(self._servers.chart(repository, name, version, {}))
+            wanted = version or (">0.0.0-0" if entry.get("devel") else "")
+            chart = chart_of(self._servers.chart(repository, name, wanted, {}, INTERVAL_DEFAULT_S))
         self._files |= {join(folder.mount, path, file): content for file, content in without_remote_schemas(chart).items()}
         self._has_charts = True
 

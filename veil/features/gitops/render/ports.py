@@ -4,25 +4,39 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from veil.features.gitops.build.tree import Tree
+from veil.features.gitops.render.remote_bases import RemoteBase
+
+INTERVAL_DEFAULT_S = 300.0
+"""How long the answer for a range, a tag, a branch or an address counts, unless a file of Flux has an interval for it."""
 
 SourceLogin = Mapping[str, str]
 """Holds the texts of a source's Secrets, under Flux's keys: username, password, identity, known_hosts, ca.crt and others."""
 
 
 class OtherServers(Protocol):
-    """Fetches under the node's address rules (:class:`veil.features.gitops.fetch.downloads.Downloads`). Raises InvalidInput."""
+    """Fetches under the node's address rules (:class:`veil.features.gitops.fetch.downloads.Downloads`). Raises InvalidInput.
 
-    def chart(self, repository: str, name: str, versions: str, login: SourceLogin) -> bytes:
+    An answer that can change counts for ``interval_s``, and longer while its server fails.
+    """
+
+    warnings: list[str]
+    """Says where the build has got something else than its files name."""
+
+    def chart(self, repository: str, name: str, versions: str, login: SourceLogin, interval_s: float) -> bytes:
         """Returns the archive of the newest version in the range, from a chart repository or an OCI registry."""
         ...
 
-    def artifact(self, url: str, ref: Mapping[str, str], media_type: str, login: SourceLogin) -> bytes:
+    def artifact(self, url: str, ref: Mapping[str, str], media_type: str, login: SourceLogin, interval_s: float) -> bytes:
         """Returns the first layer of that type, or of any, of the OCI artifact with a ``digest``, ``semver`` or ``tag``."""
         ...
 
-    def file(self, url: str, login: SourceLogin) -> bytes: ...
+    def file(self, url: str) -> bytes: ...
 
-    def repository(self, url: str, ref: Mapping[str, str], login: SourceLogin) -> Tree:
+    def file_or_base(self, url: str, base: RemoteBase) -> bytes:
+        """Returns the manifests at an address that kustomize can read in both ways; nothing if it names ``base``."""
+        ...
+
+    def repository(self, url: str, ref: Mapping[str, str], login: SourceLogin, interval_s: float) -> Tree:
         """Returns the files of a ``commit``, ``name``, ``semver``, ``tag`` or ``branch``; without any, those of HEAD."""
         ...
 
@@ -31,4 +45,6 @@ class OtherServers(Protocol):
         ...
 
     @property
-    def were_asked(self) -> bool: ...
+    def due_s(self) -> float | None:
+        """Returns in how many seconds the first answer is due; None if the build needed none."""
+        ...

@@ -1,0 +1,138 @@
+"""Decides when a build asks another server again, and lets the last answer count if that server fails. Blocks."""
+
+import asyncio
+import hashlib
+import math
+import re
+import time
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urlsplit
+
+import msgspec
+
+from veil.base.types import rfc3339
+from veil.errors import FetchTimeout, InvalidInput, VeilError
+from veil.features.gitops.fetch.fetched_files import Answer, FetchedFiles
+
+PATIENCE_SHARE = 0.5
+"""This share of a build's time may go to requests that have a last answer. Each gets this share of what is left of it."""
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Keeping:
+    """Says where a build finds the answers of earlier ones."""
+
+    folder: str
+    now_s: float
+    """When the build began, by the wall clock."""
+    request: str = ""
+    """Names the last `veil gitops reconcile`. Each answer from before it is due."""
+
+
+class Question(NamedTuple):
+    """Describes one thing to fetch."""
+
+    key: tuple[object, ...]
+    ask: Callable[[Answer | None], Answer]
+    """Gets the last answer, and asks the server."""
+    lasts_s: float = math.inf
+
+
+class KeptAnswers:
+    """Answers the questions of one build, which has ``deadline_s``. Only builds with an equal ``scope`` share answers."""
+
+    def __init__(self, keeping: Keeping, scope: object, deadline_s: float) -> None:
+        self.files = FetchedFiles(Path(keeping.folder), keeping.now_s)
+        self.warnings: list[str] = []
+        self.due_s: float | None = None
+        """In how many seconds the first answer is due; None until a question is put."""
+        self._keeping = keeping
+        self._scope = scope
+        self._patience_s = deadline_s * PATIENCE_SHARE
+        self._has_last = False
+        self._silent: set[str] = set()
+        self._failures: dict[str, VeilError] = {}
+
+    def current_or_last(self, what: str, question: Question) -> Answer:
+        """Returns the current answer, or else the last one with a warning. Raises InvalidInput, which names ``what``."""
+        what = re.sub(r"(?<=//)[^/]*@|\?.*", "", what)  # a login or a query may be secret
+        last = self.files.answer(self._name(question))
+        self._has_last = last is not None
+        if self.due_s is None:
+            self.due_s = math.inf
+        try:
+            with _as_invalid_input(what):
+                answer = self._current(question, last)
+        except InvalidInput as error:
+            if last is None:
+                raise
+            self.warnings.append(f"{error.message}; Veil uses what it got at {rfc3339(last.asked_s)}")
+            return last
+        self.due_s = min(self.due_s, answer.asked_s + question.lasts_s - self._keeping.now_s)
+        if answer.warning:
+            self.warnings.append(f"{what}: {answer.warning}")
+        return answer
+
+    def current(self, question: Question) -> Answer:
+        """Returns the current answer, as a step towards another. Raises what ``ask`` raises."""
+        return self._current(question, self.files.answer(self._name(question)))
+
+    def awaited(self, url: str, request: Coroutine[Any, Any, T]) -> T:
+        """Runs a request to the server of ``url``. If a last answer can count, a server that hangs cannot use up the deadline."""
+        if not self._has_last:
+            return asyncio.run(request)
+        server = urlsplit(url).netloc
+        began_s = time.monotonic()
+        try:
+            limit_s = 0 if server in self._silent else self._patience_s * PATIENCE_SHARE
+            return asyncio.run(asyncio.wait_for(request, limit_s))
+        except TimeoutError:
+            self._silent.add(server)
+            raise FetchTimeout("no answer within its share of spec.timeout") from None
+        finally:
+            self._patience_s -= time.monotonic() - began_s
+
+    def sweep(self) -> None:
+        with suppress(OSError):  # the next build tries again
+            self.files.sweep()
+
+    def _current(self, question: Question, last: Answer | None) -> Answer:
+        keeping = self._keeping
+        name = self._name(question)
+        if last and last.request == keeping.request:
+            age_s = keeping.now_s - last.asked_s
+            if age_s == 0 or 0 < age_s < question.lasts_s:
+                return last
+        if name in self._failures:
+            raise self._failures[name]
+        try:
+            answer = msgspec.structs.replace(question.ask(last), asked_s=keeping.now_s, request=keeping.request)
+        except VeilError as error:
+            self._failures[name] = error
+            raise
+        try:
+            self.files.keep(name, answer)
+        except OSError as error:
+            self.warnings.append(f"Veil cannot keep all that it fetches, and will fetch it again: {error.strerror}")
+        return answer
+
+    def _name(self, question: Question) -> str:
+        return hashlib.sha256(msgspec.json.encode((self._scope, question.key), order="sorted")).hexdigest()
+
+
+@contextmanager
+def _as_invalid_input(what: str) -> Iterator[None]:
+    """Turns each failure into InvalidInput, to which the build adds its file."""
+    try:
+        yield
+    except VeilError as error:
+        hint = error.hint.replace("imagePullSecrets, or VEIL_REGISTRY_CREDENTIALS", "secretRef")
+        raise InvalidInput(f"{what} cannot be fetched: {error.message}", hint=hint) from None
+    except (ValueError, TimeoutError, re.error, msgspec.DecodeError):
+        raise InvalidInput(f"{what} cannot be fetched: no usable answer", hint="check the address and the ref") from None
