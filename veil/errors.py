@@ -30,6 +30,7 @@
     │   ├── ChainUnavailable
     │   │   └── ChainStands            it needs a block, and the chain makes none: nothing was sent
     │   ├── MeshUnavailable
+    │   │   ├── ProtocolUnserved       a peer does not know the request
     │   │   └── CopyRefused            a member has no room for another content of this node
     │   ├── NodeUnavailable            the node's API
     │   │   └── Unanswered             it was asked to change something, and may have done so
@@ -255,6 +256,10 @@ class ChainStands(ChainUnavailable):
 
 class MeshUnavailable(Unavailable):
     """A peer, or the whole mesh, cannot be reached."""
+
+
+class ProtocolUnserved(MeshUnavailable):
+    """A peer has answered that it does not know a request, as one of an earlier release does."""
 
 
 class CopyRefused(MeshUnavailable):

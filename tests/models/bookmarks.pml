@@ -1,7 +1,7 @@
 /* A node's bookmarks (veil/node/rollback), for spin. test_bookmarks.py checks it.
  *
  * Keeper 0 is honest. Keeper 1 returns any bookmark that the node has signed. Requests and answers can be lost, and the node can
- * crash at each step. Its disk can return to one snapshot, again and again.
+ * crash at each step. Its disk can return to one snapshot, again and again. The reset that follows an alarm is left out.
  *
  * 1. The node raises no alarm unless it was rolled back.
  * 2. If the honest keeper has stored a bookmark that the restored disk lacks, its first answer raises the alarm.

@@ -38,13 +38,12 @@ class NodeDatasets:
         facts: WorkloadFacts,
         images: DatasetImages,
         networks: Networks | RuntimeNetworks | None,
-        not_rolled_back: asyncio.Event,
     ) -> None:
         self._settings = settings
         self._networks = networks
         self._site = DatasetSite(DatasetFiles(settings.directory, settings.datasets), clock)
         self.admission = DatasetAdmission(self._site, facts, images, clock, self._obstacle)
-        self.guard = DatasetGuard(self.admission, clock, not_rolled_back=not_rolled_back)
+        self.guard = DatasetGuard(self.admission, clock)
         self._obstacles: dict[str, str] = {}
 
     def offers(self, cluster: ClusterId) -> tuple[DatasetOffer, ...]:

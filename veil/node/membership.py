@@ -122,6 +122,11 @@ class Membership:
 
     async def sync(self) -> None:
         """Lets exactly the registered members into the mesh, and publishes a changed NodeInfo."""
+        self.admit()
+        await self._publish()
+
+    def admit(self) -> None:
+        """Lets exactly the registered members into the mesh. It never waits for the chain."""
         members = self._projection.members()
         allowed = {peer: self._dialled_at(peer, row.info.addresses if row.info else ()) for peer, row in members.items()}
         for seat, addresses in self._seats().items():
@@ -132,7 +137,6 @@ class Membership:
             self._mesh.allow(dict(allowed), organisations, small)
             self._allowed = allowed, organisations, small
         self.announce()
-        await self._publish()
 
     def announce(self) -> None:
         """Sends the node's presence to the members if it has changed. Unlike :meth:`sync`, it never waits for the chain."""

@@ -19,6 +19,7 @@ from veil.base.types import Obj
 from veil.cluster.chain.missing_blocks import MissingBlocks
 from veil.cluster.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.errors import ConfigInvalid
+from veil.model.wire.peers.bookmarks import BOOKMARK
 from veil.node.conditions.standstill import StandstillWatch
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
@@ -28,7 +29,6 @@ from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.forward_references import Duty
 from veil.node.parts.local_resources import LocalResources, make_local_resources
 from veil.node.ports.feature import Features
-from veil.node.rollback.reset import request_reset
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 
@@ -54,21 +54,30 @@ async def run_node(settings: NodeSettings, features: Features, stop: asyncio.Eve
         for handler in logging.getLogger().handlers:
             handler.addFilter(duties.figures)
         parts.forward.loops = duties.loops()
+        parts.state.mesh.hold_requests(but=BOOKMARK)
         await _join_mesh(parts)
-        await _listen(parts)
-        await _start_work(parts, duties)
-        async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(restart_on_error(name, work), name=name) for name, work in _tasks(parts, duties)]
-            ends = [group.create_task(end.wait()) for end in (stop, local.rollback.failed)]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-            for task in (*tasks, *ends):
-                task.cancel()
+        await parts.rollback.check()
+        if not parts.rollback.noticed.is_set():
+            await _work(parts, duties, stop)
     finally:
         await close_parts(parts)
         await asyncio.to_thread(traces.end)
-    if local.rollback.failed.is_set():
-        request_reset(settings.directory)
     return not stop.is_set()
+
+
+async def _work(parts: NodeParts, duties: Duties, stop: asyncio.Event) -> None:
+    """Runs the node until ``stop`` is set, or it notices a rollback."""
+    await _listen(parts)
+    await _start_work(parts, duties)
+    if parts.rollback.noticed.is_set():
+        return
+    parts.state.mesh.release_requests()
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(restart_on_error(name, work), name=name) for name, work in _tasks(parts, duties)]
+        ends = [group.create_task(end.wait()) for end in (stop, parts.rollback.noticed)]
+        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        for task in (*tasks, *ends):
+            task.cancel()
 
 
 async def _assemble(local: LocalResources, features: Features, stop: asyncio.Event, words: Callable[[], Obj]) -> NodeParts | None:
@@ -93,6 +102,7 @@ async def _join_mesh(parts: NodeParts) -> None:
     if settings.otlp_endpoint:
         traces.begin(settings.otlp_endpoint, settings.name)
     await mesh.start()
+    parts.writers.membership.admit()
     if not mesh.published and settings.runtime != "kubernetes" and not (settings.directory / FOUNDED).exists():
         log.warning("no other machine can dial this node: %s", HOW_TO_BE_DIALLED)
 

@@ -24,7 +24,7 @@ from veil.cluster.mesh.ports import (
     with_small_marked,
 )
 from veil.cluster.mesh.serving import CheckedHandler, RequestTable
-from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
+from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, ProtocolUnserved
 from veil.model.wire.codec import sha256
 from veil.secrecy.access.table import MESH_REQUESTS
 
@@ -273,7 +273,7 @@ class FakeMesh:
         """Runs the handler in a task of this peer: it goes on when the asker gives up, and ends when this peer is killed."""
         handler = self._handlers.get(protocol)
         if handler is None:
-            raise MeshUnavailable(f"{peer_id_text(self.peer_id)} does not serve {protocol!r}")
+            raise ProtocolUnserved(f"{peer_id_text(self.peer_id)} does not serve {protocol!r}")
 
         async def run() -> bytes:
             return await handler(sender, payload)

@@ -37,6 +37,9 @@ def test_a_revoked_token_stays_void_and_the_old_share_is_not_used(cluster: Clust
     def bookmarks() -> list[bytes]:
         return [path.read_bytes() for path in sorted(directory.parent.glob("*/bookmarks/*")) if path.parents[1] != directory]
 
+    def epoch() -> int:
+        return json.loads(cluster.veil("status", "--dir", str(directory), "-o", "json", check=False).stdout)["keys"]["epoch"]
+
     def reason(kind: str) -> str:
         shown = cluster.veil("get", "node", THIRD, "-o", "json", at=THIRD, check=False).stdout
         conditions = json.loads(shown or "{}").get("status", {}).get("conditions", [])
@@ -49,6 +52,7 @@ def test_a_revoked_token_stays_void_and_the_old_share_is_not_used(cluster: Clust
     copy_files(directory, snapshot)
     before = bookmarks()
     os.kill(pid, signal.SIGCONT)
+    old_epoch = epoch()
     old_journal = id_of(directory / "journal.db")
     cluster.veil("token", "revoke", token, at=THIRD)
     eventually(lambda: bookmarks() != before, what="a keeper has a later bookmark")
@@ -62,7 +66,7 @@ def test_a_revoked_token_stays_void_and_the_old_share_is_not_used(cluster: Clust
     eventually(lambda: reason("NotRolledBack") == "RolledBack", timeout_s=60, what="the node has noticed it", every_s=1)
     assert tokens() == []
     assert id_of(directory / "journal.db") != old_journal
-    eventually(lambda: reason("FheReady") == "JournalLost", timeout_s=60, what="the member abstains", every_s=1)
+    eventually(lambda: epoch() > old_epoch and reason("FheReady") == "InClass", timeout_s=180, what="new keys", every_s=2)
     assert "rolled back" in cluster.veil("doctor", "--dir", str(directory), check=False).stdout
 
     cluster.veil("apply", "-f", str(manifest("afterwards", extra=IN_A_ROUND)))

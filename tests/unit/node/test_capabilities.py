@@ -164,6 +164,9 @@ async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp
         waits = {loop.name: loop.needs_chain or loop.removes for one in whole.node.capabilities for loop in one.loops()}
         sources = whole.node.listeners.api._sources
     assert {name for name, needs_chain in waits.items() if not needs_chain} == {
+        "bookmarks",
+        "causes for bookmarks",
+        "keepers of bookmarks",
         "changed objects",
         "listening for holders",
         "jobs on claims",

@@ -47,8 +47,8 @@ files:
   - { name: lending.json, since: "0.9.0" }
   # JSON with the tag guest-book/1: stays, deadlines and a forced drain; what cannot be read begins again
   - { name: guest-book.json, since: "0.9.0" }
-  # what each GitSource has fetched: files by digest, and JSON records of them; what cannot be read is fetched again
-  - { name: git/sources/, since: "0.10.0" }
+  # in git/sources/: files by digest, and JSON records of them; what cannot be read is fetched again
+  - { name: what a GitSource has fetched, since: "0.10.0" }
   # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/cli/node_backup/contents.py saves.
   # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
   - { name: what veil node backup writes, version: 1, since: "0.9.0" }
@@ -75,7 +75,7 @@ files:
   - { name: roles/, since: "0.8.0" }
   # NAMESPACE.signed: the message veil/restriction.1, signed, until the chain has its change
   - { name: restrictions/, since: "0.10.0" }
-  # one veil/kept-bookmarks.1 for each member
+  # one signed veil/bookmark.1 for each member
   - { name: bookmarks/, since: "0.10.0" }
   # a file for each life of a namespace, as the message veil/names-deposit.1; its home node sends it again
   - { name: images/, since: "0.9.0" }
@@ -342,7 +342,6 @@ messages:
     veil/object-keys.1: "0.9.0"
     veil/keys-deposit.1: "0.9.0"
     veil/bookmark.1: "0.10.0"
-    veil/kept-bookmarks.1: "0.10.0"
     veil/turns-question.1: "0.9.0"
     veil/turns-answer.1: "0.9.0"
     veil/autoscalers-question.1: "0.6.0"

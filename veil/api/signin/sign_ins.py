@@ -1,6 +1,5 @@
 """Joins a node's tokens and its provider, and turns a bearer token into a user."""
 
-import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -21,15 +20,9 @@ OUTAGE_DAYS_MAX = 7
 
 
 class SignIns:
-    """Implements :class:`veil.secrecy.access.users.Authenticator`. ``directory`` is the API's. Raises ConfigInvalid.
+    """Implements :class:`veil.secrecy.access.users.Authenticator`. ``directory`` is the API's. Raises ConfigInvalid."""
 
-    An issued token counts only while ``not_rolled_back`` is set.
-    """
-
-    def __init__(
-        self, settings: OidcSettings, directory: Path, clock: Clock, random: Random, not_rolled_back: asyncio.Event | None = None
-    ) -> None:
-        self._not_rolled_back = not_rolled_back
+    def __init__(self, settings: OidcSettings, directory: Path, clock: Clock, random: Random) -> None:
         self.directory = directory
         self.has_provider = bool(settings.issuer)
         self.tokens = IssuedTokens(directory / "tokens", clock, random)
@@ -51,8 +44,6 @@ class SignIns:
     async def authenticate(self, token: str) -> Credential | None:
         """Accepts the tokens that this node has issued, and the provider's ID tokens."""
         if token.startswith((SESSION_PREFIX, PROGRAM_PREFIX)):
-            if self._not_rolled_back is not None:
-                await self._not_rolled_back.wait()
             return self.credential(token)
         if self._people is None or token.count(".") != 2:
             return None
@@ -105,8 +96,6 @@ class SignIns:
         now_s = self._clock.now_s()
         if record is None:
             raise Unauthenticated(f"the {noun} has expired, was revoked, or is another node's", hint=hint)
-        if self._not_rolled_back is not None and not self._not_rolled_back.is_set():
-            raise Unavailable("the node is starting, and accepts no token yet", hint="try again in a few seconds")
         if record.expires_s <= now_s:
             raise Unauthenticated(f"the {noun} expired at {rfc3339(record.expires_s)}", hint=hint)
         if record.session is not None:

@@ -53,7 +53,7 @@ from veil.cluster.mesh.ports import (
 )
 from veil.cluster.mesh.sealing import open_reply, open_request, seal_reply, seal_request
 from veil.cluster.mesh.serving import CheckedHandler, RequestTable
-from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, VeilError
+from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, ProtocolUnserved, VeilError
 from veil.model.wire.codec import Message
 
 logger = logging.getLogger(__name__)
@@ -115,6 +115,9 @@ class LibP2PMesh:
         self._random = rng or SystemRandom()
         self._feed = Feed()
         self._handlers: dict[str, CheckedHandler] = {}
+        self._never_held = ""
+        self._released = asyncio.Event()
+        self._released.set()
         self._addresses: dict[PeerId, tuple[str, ...]] = {}
         self._organisations: tuple[tuple[PeerId, str], ...] = ()
         self._small = frozenset[PeerId]()
@@ -179,6 +182,14 @@ class LibP2PMesh:
     def serve(self, protocol: str, handler: CheckedHandler) -> None:
         self._requests.require(protocol, handler)
         self._handlers[protocol] = handler
+
+    def hold_requests(self, *, but: str) -> None:
+        """Lets other members' requests wait until :meth:`release_requests`, except those of the protocol ``but``."""
+        self._never_held = but
+        self._released.clear()
+
+    def release_requests(self) -> None:
+        self._released.set()
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
         _check_size("request", payload, REQUEST_MAX_BYTES)
@@ -333,6 +344,8 @@ class LibP2PMesh:
         await self._child.drain()
 
     async def _answer(self, peer: PeerId, protocol: str, sealed: bytes) -> tuple[str, bytes]:
+        if protocol != self._never_held:
+            await self._released.wait()
         handler = self._handlers.get(protocol)
         if handler is None:
             return "unserved", b""
@@ -411,5 +424,5 @@ def _milliseconds(duration_s: float) -> int:
 
 def _refusal(peer: PeerId, protocol: str, status: str) -> MeshUnavailable:
     if status == "unserved":
-        return MeshUnavailable(f"{peer_id_text(peer)} does not serve {protocol!r}", hint="does it run another version?")
+        return ProtocolUnserved(f"{peer_id_text(peer)} does not serve {protocol!r}", hint="does it run another version?")
     return MeshUnavailable(f"{peer_id_text(peer)} failed to answer {protocol!r}", hint="its log says why")

@@ -60,20 +60,11 @@ class _DatasetRequest:
 
 
 class DatasetGuard:
-    """Guards the datasets of one node. Every method that raises Forbidden says whom to ask.
-
-    A program starts only while ``not_rolled_back`` is set.
-    """
+    """Guards the datasets of one node. Every method that raises Forbidden says whom to ask."""
 
     def __init__(
-        self,
-        admission: DatasetAdmission,
-        clock: Clock,
-        *,
-        mount: Callable[[Dataset, Path], None] = mount_dataset,
-        not_rolled_back: asyncio.Event | None = None,
+        self, admission: DatasetAdmission, clock: Clock, *, mount: Callable[[Dataset, Path], None] = mount_dataset
     ) -> None:
-        self._not_rolled_back = not_rolled_back
         self._admission = admission
         self._site = admission.site
         self._cluster = admission.cluster
@@ -122,8 +113,6 @@ class DatasetGuard:
 
     async def admit(self, key: ReplicaKey, plan: InstancePlan, planned: Planned, container: Container) -> None:
         """Returns once ``container`` may start and the record says that it does. Raises Forbidden, OSError."""
-        if self._not_rolled_back is not None:
-            await self._not_rolled_back.wait()
         request = self._checked_request(key, plan)
         if not container.manifest:
             raise _refusal(request.terms[0], "the node cannot tell which image the container was made from")

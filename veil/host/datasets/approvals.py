@@ -3,6 +3,7 @@
 import json
 import shlex
 from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -115,9 +116,12 @@ class Approvals:
             return withdrawn
 
     def withdraw_all(self, *, by: str, at_s: float, note: str) -> None:
-        """Removes all approvals. The record keeps them, so that the operator can repeat those that still hold."""
-        for approval in self.all():
-            self.withdraw(approval.dataset, approval.id, by=by, at_s=at_s, note=note)
+        """Removes all approvals, also those in a damaged file."""
+        with suppress(ConfigInvalid):
+            for approval in self.all():
+                self.withdraw(approval.dataset, approval.id, by=by, at_s=at_s, note=note)
+        if self._path.exists():
+            replace_file(self._path, b"[]")
 
 
 def _entry(event: RecordEvent, approval: Approval, by: str, note: str) -> RecordEntry:

@@ -5,7 +5,6 @@ A share is used by the journal that took it and by no other (:mod:`veil.node.epo
 journal works with the epoch's public parts, and abstains. So does a member that cannot open its share.
 """
 
-import asyncio
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -102,7 +101,6 @@ class EpochLoader:
         keys_directory: Path,
         journal: Journal,
         claims: ShareClaims,
-        not_rolled_back: asyncio.Event,
         public_key_file: Path | None,
         evaluator_threads: int,
         evaluator_engine: EngineChoice,
@@ -115,7 +113,6 @@ class EpochLoader:
         self._sealing_keys = SealingKeys(keys_directory)
         self._journal = journal
         self._claims = claims
-        self._not_rolled_back = not_rolled_back
         self._public_key_file = public_key_file
         self._threads = evaluator_threads or None
         self._engine = evaluator_engine
@@ -140,7 +137,6 @@ class EpochLoader:
         member = await self._make_evaluator(epoch)
         self._store_share(Epoch(epoch.epoch), share)
         encoding = parse_encoding(await self._fetch(Digest(epoch.encoding), KEYS_FETCH_TIMEOUT_S))
-        await self._not_rolled_back.wait()
         parts = replace(parts, decryptor=ThresholdDecryptor(share, encoding.revision))
         await member.keep_running()
         return LoadedEpoch(replace(parts, evaluator=member.usable), member)

@@ -58,6 +58,10 @@ class NodeParts(CoreParts):
     health: Health
     listeners: Listeners
 
+    @property
+    def rollback(self) -> RollbackCapability:
+        return next(capability for capability in self.capabilities if isinstance(capability, RollbackCapability))
+
 
 def make_parts(local: LocalResources, features: Features, words: Callable[[], Obj] = dict) -> NodeParts:
     """Makes the parts and starts none. The chain's client must have been started. Raises ConfigInvalid."""

@@ -44,7 +44,6 @@ def make_key_epochs(local: LocalResources, state: ClusterState, forward: Forward
         keys_directory=settings.directory,
         journal=journal,
         claims=claims,
-        not_rolled_back=local.rollback.passed,
         public_key_file=settings.public_key_file,
         evaluator_threads=settings.evaluator_threads,
         evaluator_engine="concrete" if settings.evaluator_engine == "concrete" else "kernel",

@@ -21,7 +21,6 @@ from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
 from veil.node.ports.hosting import ForeignRuntime
 from veil.node.rollback.reset import reset_if_requested
-from veil.node.rollback.sender import RollbackCheck
 from veil.node.runtimes import make_classes, make_runtime
 
 
@@ -38,7 +37,6 @@ class LocalResources:
     clock: Clock
     random: Random
     journal: Journal
-    rollback: RollbackCheck
     lending: Lending
     classes: RuntimeClasses
     runtime: Runtime | ForeignRuntime
@@ -61,7 +59,7 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
     foreign = open_runtime() if open_runtime is not None else None
     lending = Lending(directory)
     clock = SystemClock()
-    reset_if_requested(directory, clock.now_s())
+    reset_if_requested(directory, identity.disk_key, clock)
     journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
     chain = RegistryChain(
@@ -83,7 +81,6 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
         clock=clock,
         random=SystemRandom(),
         journal=journal,
-        rollback=RollbackCheck(journal),
         lending=lending,
         classes=classes,
         runtime=foreign or make_runtime(settings, classes, key=identity.disk_key),

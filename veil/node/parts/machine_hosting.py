@@ -123,9 +123,7 @@ class MachineHosting:
         self.services = make_services(settings, forward.services_waker())
         networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(local.identity.peer_id))
         facts = facts_of(state.view, state.viewpoint.owns, lambda task: self.slots.name_of(task))
-        self._datasets = NodeDatasets(
-            settings, local.clock, facts, DatasetImages(runtime, images.signed.verifier), networks, local.rollback.passed
-        )
+        self._datasets = NodeDatasets(settings, local.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
         self.volumes = Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs, guests=self._guest_disk())
         self.agent = Agent(
             runtime,

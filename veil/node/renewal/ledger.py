@@ -6,6 +6,7 @@ are worn once half of their decisions are known to be used. The first ceremony a
 changed is not counted: a majority admits each, and each leaves once.
 """
 
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -73,6 +74,13 @@ class RenewalLedger:
 
     def update(self, begun: BegunRenewal | None) -> None:
         self._save(replace(self._record, begun=begun, unfinished=() if begun and begun.made else self._record.unfinished))
+
+    def forget_begun(self) -> None:
+        """Forgets a ceremony that is under way, and keeps the counts and a ceremony that was stopped."""
+        with suppress(FileNotFoundError, WireInvalid):
+            record = decode(self._path.read_bytes(), RenewalRecord)
+            if record.begun and not record.begun.stopped:
+                self._save(replace(record, begun=None))
 
     def unfinished(self, plan: RenewalPlan) -> tuple[RenewalPlan, ...]:
         """Returns the ceremonies under the same active epoch in which a cheat may have had its chance."""

@@ -1,5 +1,6 @@
-"""Adds bookmarks to the node: it keeps its own with the committee's members, and holds those that others leave."""
+"""Adds bookmarks to the node: it leaves its own with the holders of key shares, and keeps those of others."""
 
+import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 
@@ -7,14 +8,20 @@ from veil.base.types import PeerId
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.host.datasets.approvals import APPROVALS
 from veil.host.datasets.site import FOLDER as DATASETS
-from veil.model.wire.peers.bookmarks import BOOKMARK
+from veil.model.wire.peers.bookmarks import BOOKMARK, Bookmark
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
 from veil.node.rollback.keeper import BookmarkKeeper
-from veil.node.rollback.reset import MESSAGE, NOTICE
+from veil.node.rollback.reset import MESSAGE, NOTICE, request_reset
 from veil.node.rollback.sender import BookmarkSender, keepers_in
+
+BOOKMARKS = "bookmarks"
+"""Waking this loop moves the bookmarks."""
+
+RENEW_S = 300.0
+"""How often they move without a cause, so that a rollback of any other file shows too."""
 
 LOOK_S = 1.0
 KEEPERS_S = 5.0
@@ -25,7 +32,7 @@ PAUSE_S = 10.0
 
 
 class RollbackCapability(Capability):
-    """Moves the bookmarks after a decryption, the end of a token, a changed approval and a pause, and for no other cause.
+    """Moves the bookmarks after a decryption, the end of a token, a changed approval and a pause.
 
     Keepers see when a bookmark moves, so nothing that depends on the machine's load may move it.
     """
@@ -33,17 +40,24 @@ class RollbackCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         local = node.local
         cluster = node.state.projection.cluster
+        self.noticed = asyncio.Event()
+        """Set once a keeper has proved a rollback. The node then has to end."""
         self._node = node
         self._directory = local.settings.directory
         self._keeper = BookmarkKeeper(self._directory, cluster)
-        self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, local.rollback)
+        self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, self._note_proof)
         self._looked_s = local.clock.now_s()
         self._changes = self._count_changes()
 
+    async def check(self) -> None:
+        """Asks the keepers. The node does nothing else until this returns, and only if :attr:`noticed` is not set then."""
+        await self._sender.check(self._keepers())
+
     def loops(self) -> list[Periodic]:
         return [
-            Periodic("keepers of bookmarks", self._choose_keepers, KEEPERS_S, woken_by_mesh=True),
-            Periodic("bookmarks", self._follow_changes, LOOK_S),
+            Periodic(BOOKMARKS, self._renew, RENEW_S),
+            Periodic("causes for bookmarks", self._follow_changes, LOOK_S),
+            Periodic("keepers of bookmarks", self._follow_keepers, KEEPERS_S, woken_by_mesh=True),
             Periodic("kept bookmarks", self._sweep, SWEEP_S, removes=True),
         ]
 
@@ -57,14 +71,22 @@ class RollbackCapability(Capability):
     async def close(self) -> None:
         await self._sender.close()
 
-    async def _choose_keepers(self) -> None:
-        """A keeper stays one for as long as it is a member. An unread chain must not end the wait for it."""
-        state = self._node.state
-        keepers: set[PeerId] = keepers_in(self._node.local.journal) | self._node.replicas.placement.local.committee()
-        if state.follower.caught_up:
-            keepers &= state.projection.nodes().members.keys()
-        self._sender.use(keepers - {state.mesh.peer_id})
-        self._sender.ask_unheard()
+    def _keepers(self) -> set[PeerId]:
+        """A keeper stays one for as long as it is a member."""
+        members = self._node.state.projection.members()
+        holders = {peer for peer, row in members.items() if row.info and row.info.journals}
+        return (holders | keepers_in(self._node.local.journal).intersection(members)) - {self._node.state.mesh.peer_id}
+
+    def _note_proof(self, proof: Bookmark) -> None:
+        self._node.state.mesh.hold_requests(but=BOOKMARK)
+        self.noticed.set()
+        request_reset(self._directory, proof.reset_s)
+
+    async def _renew(self) -> None:
+        self._sender.renew()
+
+    async def _follow_keepers(self) -> None:
+        self._sender.use(self._keepers())
 
     async def _follow_changes(self) -> None:
         now_s = self._node.local.clock.now_s()
@@ -74,12 +96,11 @@ class RollbackCapability(Capability):
         self._changes = changes
         self._looked_s = now_s
 
-    def _count_changes(self) -> tuple[int, int, int]:
-        local = self._node.local
+    def _count_changes(self) -> tuple[int, int]:
         approvals_ns = 0
         with suppress(FileNotFoundError):
             approvals_ns = (self._directory / DATASETS / APPROVALS).stat().st_mtime_ns
-        return local.journal.rounds.spent_since_start, local.rollback.ended_tokens, approvals_ns
+        return self._node.local.journal.rounds.spent_since_start, approvals_ns
 
     async def _sweep(self) -> None:
-        await self._keeper.sweep(self._node.state.projection.nodes().by_peer)
+        self._keeper.sweep(self._node.state.projection.members())

@@ -1,7 +1,8 @@
-"""Keeps other members' latest bookmarks, in one file for each member."""
+"""Keeps the latest bookmark of each other member, in one file each."""
 
 import asyncio
 import logging
+from collections import defaultdict
 from collections.abc import Collection
 from pathlib import Path
 
@@ -10,58 +11,59 @@ from veil.base.types import ClusterId, PeerId
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import StorageUnavailable, WireInvalid
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.bookmarks import JOURNALS_MAX, Bookmark, KeptBookmarks
+from veil.model.wire.peers.bookmarks import Bookmark
 from veil.model.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
 
 FOLDER = "bookmarks"
 
+REST_S = 0.2
+"""After a write, the same member's next request waits so long: each write costs a sync of the disk."""
+
 
 class BookmarkKeeper:
-    """Answers a member's bookmark with the latest one of the same journal. A member reaches only its own file."""
+    """Answers a member's bookmark with its latest one. A member reaches only its own file."""
 
     def __init__(self, directory: Path, cluster: ClusterId) -> None:
         self._folder = directory / FOLDER
         self._cluster = cluster
-        self._writing = asyncio.Lock()
+        self._locks: defaultdict[bytes, asyncio.Lock] = defaultdict(asyncio.Lock)
         self.handler = CheckedHandler(self._check, self._answer)
 
-    async def sweep(self, members: Collection[PeerId]) -> None:
+    def sweep(self, members: Collection[PeerId]) -> None:
         """Forgets the bookmarks of all nodes but these."""
-        async with self._writing:
-            for path in set(self._folder.glob("*")) - {self._folder / member.hex() for member in members}:
-                path.unlink()
+        for path in set(self._folder.glob("[!.]*")) - {self._folder / member.hex() for member in members}:
+            path.unlink()
 
     async def _check(self, sender: PeerId, payload: bytes) -> Signed:
         signed = decode(payload, Signed)
         open_signed(signed, self._cluster, Bookmark, by=sender)
         return signed
 
-    async def _answer(self, signed: Signed) -> bytes:
-        async with self._writing:
-            try:
-                return encode(await asyncio.to_thread(self._keep, signed))
-            except OSError as error:
-                raise StorageUnavailable("the member cannot keep a bookmark on its disk") from error
+    async def _answer(self, offered: Signed) -> bytes:
+        lock = self._locks[offered.signer]
+        await lock.acquire()
+        rest_s = REST_S
+        try:
+            latest = await asyncio.to_thread(self._keep, offered)
+            rest_s = REST_S if latest is offered else 0.0
+        except OSError as error:
+            raise StorageUnavailable("the member cannot keep a bookmark on its disk") from error
+        finally:
+            asyncio.get_running_loop().call_later(rest_s, lock.release)
+        return encode(latest)
 
-    def _keep(self, signed: Signed) -> Signed:
-        """Stores the bookmark unless a later one is here, and returns the latest."""
-        path = self._folder / signed.signer.hex()
-        offered = decode(signed.body, Bookmark)
-        by_journal = _read(path)
-        held = by_journal.pop(offered.journal, None)
-        if held is not None and decode(held.body, Bookmark).number >= offered.number:
-            return held
-        replace_file(path, encode(KeptBookmarks(bookmarks=(*by_journal.values(), signed)[-JOURNALS_MAX:])))
-        return signed
-
-
-def _read(path: Path) -> dict[bytes, Signed]:
-    try:
-        return {decode(signed.body, Bookmark).journal: signed for signed in decode(path.read_bytes(), KeptBookmarks).bookmarks}
-    except FileNotFoundError:
-        return {}
-    except WireInvalid as error:
-        log.warning("%s is damaged, and is written again: %s", path, error.message)
-        return {}
+    def _keep(self, offered: Signed) -> Signed:
+        """Stores the bookmark if it is the latest, and returns the latest."""
+        path = self._folder / offered.signer.hex()
+        try:
+            held = decode(path.read_bytes(), Signed)
+            if not decode(offered.body, Bookmark).is_after(decode(held.body, Bookmark)):
+                return held
+        except FileNotFoundError:
+            pass
+        except WireInvalid as error:
+            log.warning("%s is damaged, and is written again: %s", path, error.message)
+        replace_file(path, encode(offered))
+        return offered

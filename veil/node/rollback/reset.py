@@ -4,65 +4,89 @@ The file ``rolled-back`` asks for that, and is removed last, so an interrupted r
 """
 
 import logging
+from contextlib import closing, suppress
 from pathlib import Path
 
 from veil.base.durable import replace_file, sync_folder
+from veil.base.identity import DiskKey
+from veil.base.types import Clock
 from veil.errors import StorageUnavailable
 from veil.host.agent.volumes.made_claims import RESTORED_MARK
 from veil.host.datasets.site import DatasetFiles
 from veil.host.runtime.machine.disk_use import remove_tree
+from veil.model.store.journal import Journal
 from veil.model.store.journal.excerpt import excerpt_of
+from veil.node.renewal.ledger import RenewalLedger
+from veil.secrecy.ceremony.post.leftovers import STATE as CEREMONY
 
 log = logging.getLogger(__name__)
 
 REQUEST = "rolled-back"
+"""This file is empty, or has RESTORED, or the ``reset_s`` of the bookmark that was the proof."""
 
 RESTORED = b"restored from a backup\n"
-"""`veil node restore` writes this into the request. It tells the operator itself what to repeat."""
+"""A backup has nothing unsafe but tokens and approvals, and `veil node restore` itself says what to repeat."""
 
 NOTICE = "rolled-back.log"
 """The node shows a condition while this file is there."""
 
 MESSAGE = "this machine was rolled back to a snapshot, so its tokens and its datasets' approvals are void"
 
-_OUTDATED = ("api/tokens", "channel-*.db*", "sealing-keys", "ceremony", "posts", "renewal")
-"""With an older copy of these, the node would accept a revoked token, or sign two messages for one step."""
+RESET_COUNTER = "reset"
 
 
-def request_reset(directory: Path) -> None:
-    """Has the next start reset the node. Raises StorageUnavailable."""
+def request_reset(directory: Path, after_s: int) -> None:
+    """Has the next start reset the node, at a time later than ``after_s``. Raises StorageUnavailable."""
     try:
-        replace_file(directory / REQUEST, b"")
+        replace_file(directory / REQUEST, str(after_s).encode())
     except OSError as error:
         raise _unavailable(error) from error
 
 
-def reset_if_requested(directory: Path, now_s: float) -> None:
+def reset_if_requested(directory: Path, key: DiskKey, clock: Clock) -> None:
     """Call it before the node opens any of its files. Raises StorageUnavailable, ConfigInvalid."""
-    request = directory / REQUEST
-    if not request.exists():
+    if not (directory / REQUEST).exists():
         return
     try:
+        request = (directory / REQUEST).read_bytes()
+        _remove(directory, "api/tokens")
         DatasetFiles(directory, None).approvals.withdraw_all(
-            by="the node", at_s=now_s, note="The node started from an older state."
+            by="the node",
+            at_s=clock.now_s(),
+            note="The node went back to an older state, and so did this record.",
         )
-        _remove(directory, *_OUTDATED)
-        if request.read_bytes() != RESTORED:
+        if request != RESTORED:
             log.warning(MESSAGE)
+            _remove(directory, "api/token", "channel-*.db*", "sealing-keys", "posts")
+            _leave_ceremony(directory, clock)
             _replace_journal(directory)
             replace_file(directory / "claims-made" / RESTORED_MARK, b"")
             replace_file(directory / NOTICE, f"{MESSAGE}\n".encode())
+        with closing(Journal(directory / "journal.db", key)) as journal:
+            after_s = max(journal.counters.value(RESET_COUNTER), int(request) if request.isdigit() else 0)
+            journal.counters.raise_to(RESET_COUNTER, max(after_s + 1, int(clock.now_s())))
         _remove(directory, REQUEST)
     except OSError as error:
         raise _unavailable(error) from error
 
 
+def _leave_ceremony(directory: Path, clock: Clock) -> None:
+    """The dealer would sign two messages for one step. Its records of cheats stay."""
+    if (directory / CEREMONY).exists():
+        from veil.secrecy.ceremony.joint.files import CeremonyFiles  # most nodes are never dealers
+
+        CeremonyFiles(directory / CEREMONY).discard()
+    RenewalLedger(directory, clock).forget_begun()
+
+
 def _replace_journal(directory: Path) -> None:
     """Keeps what a backup keeps. The new journal has another id, so the registry gives it no share of the present keys."""
-    if (journal := directory / "journal.db").exists():
+    journal = directory / "journal.db"
+    excerpt = b""  # SQLite takes an empty file for a new database
+    with suppress(StorageUnavailable):
         excerpt = excerpt_of(journal)
-        _remove(directory, "journal.db-*")
-        replace_file(journal, excerpt)
+    _remove(directory, "journal.db-*")
+    replace_file(journal, excerpt)
 
 
 def _remove(directory: Path, *patterns: str) -> None:

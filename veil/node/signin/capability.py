@@ -2,13 +2,14 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from veil.api.signin.sign_ins import UPKEEP_S, SignIns
 from veil.api.sources import ApiSources
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
+from veil.node.rollback.capability import BOOKMARKS
 
 
 class SignInCapability(Capability):
@@ -16,12 +17,13 @@ class SignInCapability(Capability):
 
     def __init__(self, core: CoreParts) -> None:
         self._local = core.local
+        self._wake = core.forward.wake
 
     @cached_property
     def _sign_ins(self) -> SignIns:
         local = self._local
-        sign_ins = SignIns(local.settings.oidc, local.endpoint.directory, local.clock, local.random, local.rollback.passed)
-        sign_ins.tokens.on_end = local.rollback.note_ended_token
+        sign_ins = SignIns(local.settings.oidc, local.endpoint.directory, local.clock, local.random)
+        sign_ins.tokens.on_end = partial(self._wake, BOOKMARKS)
         return sign_ins
 
     def loops(self) -> Sequence[Periodic]:

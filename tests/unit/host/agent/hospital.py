@@ -1,6 +1,5 @@
 """A host with a dataset, its rules and its operator."""
 
-import asyncio
 import json
 from dataclasses import replace
 from pathlib import Path
@@ -48,8 +47,6 @@ class Hospital:
         self.site = DatasetSite(self.files, host.clock)
         self.signatures = Signatures()
         self.obstacle = ""
-        self.not_rolled_back = asyncio.Event()
-        self.not_rolled_back.set()
         self.owners: dict[bytes, str] = {}
         """The workloads of other owners than OWNER."""
         facts = WorkloadFacts(
@@ -65,7 +62,7 @@ class Hospital:
         def mount(dataset: object, point: Path) -> None:
             point.mkdir(parents=True, exist_ok=True)
 
-        self.host.datasets = DatasetGuard(self.admission, self.host.clock, mount=mount, not_rolled_back=self.not_rolled_back)
+        self.host.datasets = DatasetGuard(self.admission, self.host.clock, mount=mount)
         await self.host.restart_agent()
 
     async def rules(self, **fields: Any) -> None:

@@ -345,12 +345,3 @@ async def test_a_database_is_open_while_its_rule_stands_and_is_on_record(hospita
     assert "may connect to: 10.0.0.5:5432." in hospital.events("set-rules")[-1].detail
     await hospital.rules(connectTo=["10.0.0.5:5433"])
     assert "withdrawn its permission for connections to 10.0.0.5:5432" in await hospital.ending()
-
-
-async def test_no_program_starts_before_the_node_knows_that_it_was_not_rolled_back(hospital: Hospital, host: Any) -> None:
-    hospital.not_rolled_back.clear()
-    host.want(hospital.study())
-    await asyncio.sleep(30)
-    assert not host.running()
-    hospital.not_rolled_back.set()
-    await host.until(host.running, 60)

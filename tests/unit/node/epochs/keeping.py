@@ -1,6 +1,5 @@
 """A node's keeper of key epochs with a real journal, a mesh in memory, and no evaluator's process."""
 
-import asyncio
 from pathlib import Path
 
 from tests.doubles.disk_key import DISK_KEY
@@ -62,10 +61,7 @@ class Keeping:
 
     def made(self, public_key_file: Path | None = None) -> EpochKeeper:
         self.claims = ShareClaims(self.world.identity, self.world.projection, self.journal.id, lambda: self.caught_up)
-        self.not_rolled_back = asyncio.Event()
-        self.not_rolled_back.set()
         loader = EpochLoader(
-            not_rolled_back=self.not_rolled_back,
             identity=self.world.identity,
             cluster=self.world.projection.cluster,
             mesh=self.world.mesh,

@@ -2,7 +2,6 @@
 
 import asyncio
 from dataclasses import replace
-from unittest.mock import AsyncMock
 
 import pytest
 
@@ -301,17 +300,6 @@ async def test_a_member_that_lost_its_journal_does_not_decrypt_again_in_that_epo
     keeping.lose_journal()
     await keeping.keeper.sync()
     assert keeping.keeper.fhe.reason == "JournalLost", "what it publishes later keeps the name of the journal that was lost"
-
-
-async def test_a_share_is_not_used_before_the_node_knows_that_it_was_not_rolled_back(
-    keeping: Keeping, children: type[FakeChild]
-) -> None:
-    await keeping.publish(keeping.world.identity.peer_id, keeping.world.other.peer_id)
-    keeping.not_rolled_back.clear()
-    keeping.not_rolled_back.wait = AsyncMock(side_effect=asyncio.CancelledError)
-    with pytest.raises(asyncio.CancelledError):
-        await keeping.keeper.sync()
-    assert (keeping.keeper.parts, children.started) == (None, [])
 
 
 async def test_the_next_epoch_is_open_to_the_new_journal(keeping: Keeping) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.mesh.network import FakeNetwork
 from tests.doubles.mesh.serving import unchecked
 from veil.base.identity import Identity
@@ -14,11 +15,11 @@ from veil.base.types import ClusterId
 from veil.errors import SignatureInvalid
 from veil.model.store.journal import Journal
 from veil.model.wire.codec import decode, encode
-from veil.model.wire.peers.bookmarks import BOOKMARK, JOURNALS_MAX, Bookmark
+from veil.model.wire.peers.bookmarks import BOOKMARK, Bookmark
 from veil.model.wire.signed import Signed, sign
-from veil.node.rollback.keeper import BookmarkKeeper
-from veil.node.rollback.reset import request_reset, reset_if_requested
-from veil.node.rollback.sender import PATIENCE_S, RENEW_S, RETRY_S, BookmarkSender, RollbackCheck
+from veil.node.rollback.keeper import REST_S, BookmarkKeeper
+from veil.node.rollback.reset import REQUEST, request_reset, reset_if_requested
+from veil.node.rollback.sender import PATIENCE_S, RETRY_S, BookmarkSender
 
 pytestmark = pytest.mark.looptime
 
@@ -45,12 +46,17 @@ class Scene:
         await self.start()
 
     async def start(self) -> None:
-        reset_if_requested(self.directory, 1.0)
+        reset_if_requested(self.directory, self.identity.disk_key, HandClock(5.0))  # a restored clock may stand still
         self.journal = Journal(self.directory / "journal.db", self.identity.disk_key)
-        self.check = RollbackCheck(self.journal)
-        self.sender = BookmarkSender(self.identity, CLUSTER, self.journal, self.mesh, self.check)
-        self.sender.use(self.keepers)
+        self.sender = BookmarkSender(self.identity, CLUSTER, self.journal, self.mesh, self._note_proof)
+        began_s = asyncio.get_running_loop().time()
+        await self.sender.check(self.keepers)
+        self.waited_s = asyncio.get_running_loop().time() - began_s
+        self.verdict_at_start = self.verdict
         await asyncio.sleep(1)
+
+    def _note_proof(self, proof: Bookmark) -> None:
+        request_reset(self.directory, proof.reset_s)
 
     async def stop(self) -> None:
         await self.sender.close()
@@ -71,15 +77,21 @@ class Scene:
 
     @property
     def verdict(self) -> str:
-        return "passed" * self.check.passed.is_set() + "failed" * self.check.failed.is_set()
+        return "failed" if (self.directory / REQUEST).exists() else "passed"
 
 
-@pytest.fixture
-async def scene(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Scene]:
+@pytest.fixture(autouse=True)
+def _no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Virtual time would run on while a thread works."""
+
     async def at_once(function, *arguments):
         return function(*arguments)
 
-    monkeypatch.setattr(asyncio, "to_thread", at_once)  # virtual time would run on while a thread works
+    monkeypatch.setattr(asyncio, "to_thread", at_once)
+
+
+@pytest.fixture
+async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
     scene = Scene(tmp_path)
     yield scene
     await scene.stop()
@@ -96,23 +108,26 @@ async def test_a_restart_and_a_snapshot_that_lacks_nothing_pass(scene: Scene) ->
     assert scene.verdict == "passed"
 
 
-@pytest.mark.parametrize("cause", ["a change", "time", "a restart"])
-async def test_a_rollback_is_noticed_each_time_and_the_new_journal_passes(scene: Scene, cause: str) -> None:
+@pytest.mark.parametrize("cause", ["a change", "a restart", "a reset", "a lost journal"])
+async def test_a_rollback_is_noticed_each_time_and_the_reset_node_passes(scene: Scene, cause: str) -> None:
     await scene.begin()
     scene.take_snapshot()
     if cause == "a change":
         await scene.change()
-    elif cause == "time":
-        await asyncio.sleep(RENEW_S)
     else:
         await scene.stop()
+        if cause == "a reset":
+            (scene.directory / REQUEST).touch()
+        if cause == "a lost journal":
+            (scene.directory / "journal.db").unlink()
+            await scene.start()
+            assert scene.verdict_at_start == "failed"
+            await scene.stop()
         await scene.start()
-    for _ in range(2):
+    for _ in range(3):
         await scene.roll_back()
-        await asyncio.sleep(2 * PATIENCE_S)
-        assert scene.verdict == "failed"
+        assert scene.verdict_at_start == "failed"
         await scene.stop()
-        request_reset(scene.directory)
         await scene.start()
         await scene.change()
         assert scene.verdict == "passed"
@@ -129,9 +144,7 @@ async def test_a_keeper_that_hides_its_bookmark_only_delays_the_proof(scene: Sce
     scene.meshes[scene.lab].serve(BOOKMARK, unchecked(echo))
     scene.network.partition([scene.city], [scene.identity.peer_id, scene.lab])
     await scene.roll_back()
-    assert scene.verdict == "", "it waits for the other keeper"
-    await asyncio.sleep(PATIENCE_S)
-    assert scene.verdict == "passed"
+    assert (scene.verdict, scene.waited_s) == ("passed", pytest.approx(PATIENCE_S))
     for _ in range(5):
         await scene.change()
     scene.network.heal()
@@ -139,11 +152,10 @@ async def test_a_keeper_that_hides_its_bookmark_only_delays_the_proof(scene: Sce
     assert scene.verdict == "failed"
 
 
-@pytest.mark.parametrize("forged", ["signer", "journal", "keeper", "bytes"])
+@pytest.mark.parametrize("forged", ["signer", "keeper", "bytes"])
 async def test_no_keeper_causes_a_false_alarm(scene: Scene, forged: str) -> None:
     await scene.begin()
-    journal = bytes(16) if forged == "journal" else scene.journal.id
-    bookmark = Bookmark(journal=journal, keeper=scene.city if forged == "keeper" else scene.lab, number=99)
+    bookmark = Bookmark(keeper=scene.city if forged == "keeper" else scene.lab, reset_s=0, number=99)
 
     async def lie(sender, payload):
         signer = Identity.generate() if forged == "signer" else scene.identity
@@ -156,30 +168,28 @@ async def test_no_keeper_causes_a_false_alarm(scene: Scene, forged: str) -> None
     assert scene.verdict == "passed"
 
 
-async def test_a_keeper_that_has_left_is_not_waited_for(scene: Scene) -> None:
+async def test_a_keeper_of_an_earlier_release_is_not_waited_for(scene: Scene) -> None:
     await scene.begin()
     await scene.stop()
-    scene.network.kill(scene.city)
-    scene.keepers = [scene.lab]
+    del scene.meshes[scene.city]._handlers[BOOKMARK]
     await scene.start()
-    assert scene.verdict == "passed"
+    assert (scene.verdict, scene.waited_s < 1) == ("passed", True)
 
 
-async def test_a_keeper_holds_only_a_members_own_and_latest_journals(tmp_path: Path) -> None:
+async def test_a_keeper_holds_only_a_members_own_latest_bookmark_and_writes_rarely(tmp_path: Path) -> None:
     member, other = Identity.generate(), Identity.generate()
+    keeper = BookmarkKeeper(tmp_path, CLUSTER)
 
-    async def leave(journal: int, number: int) -> int:
-        bookmark = Bookmark(journal=journal.to_bytes(16), keeper=other.peer_id, number=number)
-        answer = await BookmarkKeeper(tmp_path, CLUSTER).handler(member.peer_id, encode(sign(member, CLUSTER, bookmark)))
+    async def leave(number: int, sender: Identity = member) -> int:
+        answer = await keeper.handler(sender.peer_id, encode(sign(member, CLUSTER, Bookmark(other.peer_id, 0, number))))
         return decode(decode(answer, Signed).body, Bookmark).number
 
-    for journal in range(JOURNALS_MAX + 1):
-        await leave(journal, 7)
-    assert (await leave(1, 0), await leave(0, 0)) == (7, 0)
-    keeper = BookmarkKeeper(tmp_path, CLUSTER)
+    began_s = asyncio.get_running_loop().time()
+    assert await asyncio.gather(*map(leave, [*range(10), 3])) == [*range(10), 9]
+    assert asyncio.get_running_loop().time() - began_s == pytest.approx(10 * REST_S)
     with pytest.raises(SignatureInvalid):
-        await keeper.handler(other.peer_id, encode(sign(member, CLUSTER, Bookmark(bytes(16), other.peer_id, 9))))
-    await keeper.sweep([member.peer_id])
-    assert await leave(2, 0) == 7
-    await keeper.sweep([other.peer_id])
-    assert await leave(2, 0) == 0
+        await leave(99, other)
+    keeper.sweep([member.peer_id])
+    assert await leave(0) == 9
+    keeper.sweep([other.peer_id])
+    assert await leave(0) == 0

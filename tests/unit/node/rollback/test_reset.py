@@ -1,6 +1,5 @@
 """A node that starts from an older state has no token, no approval, and no journal that owns a key share."""
 
-import asyncio
 from contextlib import closing
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from veil.api.signin.sign_ins import SignIns
 from veil.base.settings.groups import OidcSettings
 from veil.base.types import Epoch, Secret, SystemRandom
 from veil.client.sign_in import TokenWish
-from veil.errors import Unavailable
 from veil.host.datasets.approvals import Approval
 from veil.host.datasets.programs import DatasetProgram
 from veil.host.datasets.record import RecordEvent
@@ -22,8 +20,8 @@ from veil.node.rollback.reset import NOTICE, REQUEST, RESTORED, reset_if_request
 from veil.secrecy.access.users import Unauthenticated
 
 
-def sign_ins_of(directory: Path, not_rolled_back: asyncio.Event | None = None) -> SignIns:
-    return SignIns(OidcSettings(), directory / "api", HandClock(), SystemRandom(), not_rolled_back)
+def sign_ins_of(directory: Path) -> SignIns:
+    return SignIns(OidcSettings(), directory / "api", HandClock(), SystemRandom())
 
 
 async def new_token(directory: Path) -> str:
@@ -37,12 +35,12 @@ async def test_tokens_and_approvals_are_void(tmp_path: Path, request_text: bytes
     files = DatasetFiles(tmp_path, None)
     files.approvals.add(Approval(dataset="heart", program=DatasetProgram(image="app", digests=("sha256:1",)), by="ada", at_s=1.0))
     files.approvals.add(Approval(dataset="lung", program=DatasetProgram(image="", digests=()), owner="0x1", by="ada", at_s=1.0))
-    reset_if_requested(tmp_path, 2.0)
+    reset_if_requested(tmp_path, DISK_KEY, HandClock())
     assert sign_ins_of(tmp_path).credential(token)
     assert len(files.approvals.all()) == 2
 
     (tmp_path / REQUEST).write_bytes(request_text)
-    reset_if_requested(tmp_path, 2.0)
+    reset_if_requested(tmp_path, DISK_KEY, HandClock())
     with pytest.raises(Unauthenticated):
         sign_ins_of(tmp_path).credential(token)
     assert files.approvals.all() == ()
@@ -54,23 +52,21 @@ def test_the_journal_is_a_new_one_with_the_old_counters(tmp_path: Path) -> None:
     with closing(Journal(tmp_path / "journal.db", DISK_KEY)) as old:
         old.shares.put(Epoch(1), Secret(b"share"))
         old.counters.raise_to("versions", 7)
-    (tmp_path / "channel-1.db").touch()
-    (tmp_path / "ceremony").mkdir()
+    for name in ("channel-1.db", "api/token", "ceremony/attempt/seeds", "ceremony/evidence/cheat"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
     (tmp_path / REQUEST).touch()
-    reset_if_requested(tmp_path, 2.0)
-    assert not [*tmp_path.glob("channel*"), *tmp_path.glob("ceremony")]
+    reset_if_requested(tmp_path, DISK_KEY, HandClock())
+    assert not [*tmp_path.glob("channel*"), *tmp_path.glob("api/*")]
+    assert [path.name for path in tmp_path.glob("ceremony/*/*")] == ["cheat"]
     with closing(Journal(tmp_path / "journal.db", DISK_KEY)) as new:
         assert (new.id != old.id, list(new.shares.epochs()), new.counters.value("versions")) == (True, [], 7)
 
 
-@pytest.mark.looptime
-async def test_a_token_waits_for_the_check(tmp_path: Path) -> None:
-    token = await new_token(tmp_path)
-    sign_ins = sign_ins_of(tmp_path, passed := asyncio.Event())
-    with pytest.raises(Unavailable, match="starting"):
-        sign_ins.credential(token)
-    waiting = asyncio.create_task(sign_ins.authenticate(token))
-    await asyncio.sleep(5)
-    assert not waiting.done()
-    passed.set()
-    assert (await waiting).is_valid()
+def test_damaged_files_do_not_stop_the_reset(tmp_path: Path) -> None:
+    files = DatasetFiles(tmp_path, None)
+    files.folder.mkdir()
+    for path in (files.folder / "approvals.json", tmp_path / "journal.db", tmp_path / REQUEST):
+        path.write_text("damaged" * 100)
+    reset_if_requested(tmp_path, DISK_KEY, HandClock())
+    assert (files.approvals.all(), (tmp_path / REQUEST).exists()) == ((), False)

@@ -22,6 +22,7 @@ from veil.model.wire.codec import Message, encode
 from veil.model.wire.images import ImagePieceQuestion
 from veil.model.wire.merkle import leaf_hash
 from veil.model.wire.peers.audits import AuditQuestion
+from veil.model.wire.peers.bookmarks import Bookmark
 from veil.model.wire.peers.consents import ConsentsQuestion
 from veil.model.wire.peers.containers import ContainersQuestion
 from veil.model.wire.peers.down_marks import MarkDownQuestion
@@ -87,6 +88,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "channel-ledger/1": [LedgerQuestion(namespace=SPACE)],
         "channel-position/1": [PositionQuestion(namespace=SPACE, events=0)],
         "channel-receipt/1": [example_with(Attested)],
+        "bookmark/1": [signed_by(whole, peer, Bookmark(keeper=bytes(32), reset_s=0, number=1))],
         "exec-input/1": [ExecInput(session=OPEN, data=b"okapi-commands")],
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],

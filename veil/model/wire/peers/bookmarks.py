@@ -1,29 +1,19 @@
 """A node leaves bookmarks with other members, to notice that its machine was rolled back (:mod:`veil.node.rollback`)."""
 
-from typing import Annotated
-
-from msgspec import Meta
-
 from veil.model.wire.codec import Message
-from veil.model.wire.scalars import Bytes16, Bytes32, UInt
-from veil.model.wire.signed import Signed
+from veil.model.wire.scalars import Bytes32, UInt
 
 BOOKMARK = "bookmark/1"
-"""The request is a signed Bookmark, and the answer is the latest one of that journal."""
-
-JOURNALS_MAX = 32
-"""A keeper has bookmarks of so many journals of one node. Each rollback begins a journal, and a snapshot may be used again."""
+"""The request is a signed Bookmark, and the answer is the sender's latest one."""
 
 
 class Bookmark(Message, frozen=True, tag="veil/bookmark.1"):
-    """Says that the signer's journal has reached ``number`` for this keeper."""
+    """Says how far the signer's journal has come for this keeper."""
 
-    journal: Bytes16
     keeper: Bytes32
+    reset_s: UInt
+    """When the node was last reset, or 0. Each reset is later than every bookmark that the node knows."""
     number: UInt
 
-
-class KeptBookmarks(Message, frozen=True, tag="veil/kept-bookmarks.1"):
-    """Holds the latest bookmark of each journal of one node, the oldest first."""
-
-    bookmarks: Annotated[tuple[Signed, ...], Meta(max_length=JOURNALS_MAX)] = ()
+    def is_after(self, other: "Bookmark") -> bool:
+        return (self.reset_s, self.number) > (other.reset_s, other.number)
