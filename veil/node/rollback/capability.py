@@ -103,4 +103,4 @@ class RollbackCapability(Capability):
         return self._node.local.journal.rounds.spent_since_start, approvals_ns
 
     async def _sweep(self) -> None:
-        self._keeper.sweep(self._node.state.projection.members())
+        self._keeper.sweep(self._node.state.projection)

@@ -3,13 +3,13 @@
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import Collection
 from pathlib import Path
 
 from veil.base.durable import replace_file
 from veil.base.types import ClusterId, PeerId
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import StorageUnavailable, WireInvalid
+from veil.model.store.projection import Projection
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.bookmarks import Bookmark
 from veil.model.wire.signed import Signed, open_signed
@@ -31,9 +31,9 @@ class BookmarkKeeper:
         self._locks: defaultdict[bytes, asyncio.Lock] = defaultdict(asyncio.Lock)
         self.handler = CheckedHandler(self._check, self._answer)
 
-    def sweep(self, members: Collection[PeerId]) -> None:
-        """Forgets the bookmarks of all nodes but these."""
-        for path in set(self._folder.glob("[!.]*")) - {self._folder / member.hex() for member in members}:
+    def sweep(self, projection: Projection) -> None:
+        """Forgets the bookmarks of nodes that are no members. The view must be complete."""
+        for path in set(self._folder.glob("[!.]*")) - {self._folder / member.hex() for member in projection.members()}:
             path.unlink()
 
     async def _check(self, sender: PeerId, payload: bytes) -> Signed:

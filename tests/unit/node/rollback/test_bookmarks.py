@@ -4,6 +4,7 @@ import asyncio
 import shutil
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -189,7 +190,7 @@ async def test_a_keeper_holds_only_a_members_own_latest_bookmark_and_writes_rare
     assert asyncio.get_running_loop().time() - began_s == pytest.approx(10 * REST_S)
     with pytest.raises(SignatureInvalid):
         await leave(99, other)
-    keeper.sweep([member.peer_id])
+    keeper.sweep(Mock(members=lambda: [member.peer_id]))
     assert await leave(0) == 9
-    keeper.sweep([other.peer_id])
+    keeper.sweep(Mock(members=lambda: [other.peer_id]))
     assert await leave(0) == 0

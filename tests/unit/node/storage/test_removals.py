@@ -33,7 +33,7 @@ BY_ABSENCE = {
     "node/homes/keeper.py": "kept names",
     "node/homes/keys.py": "unused home keys",
     "node/updates/keeper.py": "kept keys",
-    "node/rollback/capability.py": "kept bookmarks",
+    "node/rollback/keeper.py": "kept bookmarks",
 }
 """The modules that remove what the view lacks, each with its loop."""
 
