@@ -59,6 +59,7 @@
     ├── RuntimeFailed         exit 1   a container runtime did what it was asked and failed
     │   ├── ImageUnavailable
     │   └── ContainerFailed
+    │       └── PreparationFailed      the node could not prepare a start: nothing of the container has run
     └── InternalError         exit 1   an unforeseen failure: a defect of Veil
 """
 
@@ -382,6 +383,10 @@ class ContainerFailed(RuntimeFailed):
     """Creating, starting or stopping a container failed."""
 
     retryable = True
+
+
+class PreparationFailed(ContainerFailed):
+    """The node's own preparation of a start failed, so it does not count as a run of the container."""
 
 
 class InternalError(VeilError):

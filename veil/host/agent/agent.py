@@ -135,7 +135,15 @@ class Agent:
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
         # A plan is an Instance's template, translated into the containers, volumes and network that it gets on this node.
-        self._plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes, setup.share)
+        self._plans = Plans(
+            setup.node,
+            self._logs.paths,
+            self._volumes,
+            networks,
+            setup.classes,
+            setup.share,
+            bounds_guests=runtime.name != "docker",
+        )
         self._troubles = Troubles(clock)  # why the last attempt to run a container failed, and when to try again
         restart_requests = RestartRequests()
         self.warnings = InstanceWarnings(
@@ -223,7 +231,7 @@ class Agent:
         """
         self._containers.allow(grace or Grace())
         is_first = not self._assignments.is_known
-        changed = self._assignments.assign(desired, ended)
+        changed = self._assignments.assign(self._assignments.without_rivals(desired, self._containers.keys()), ended)
         if is_first:
             changed |= self._containers.keys()
             self._queue.add(None)  # to find the leftovers of Instances that are not desired

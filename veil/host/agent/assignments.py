@@ -1,5 +1,6 @@
 """Keeps which Instances are to run on this node, with the plan and the last status of each."""
 
+import logging
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
@@ -17,6 +18,8 @@ from veil.model.rollout.names import instance_name
 from veil.model.wire.peers.containers import ContainerReport
 from veil.model.wire.peers.status import StatusDetails
 from veil.model.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
+
+log = logging.getLogger(__name__)
 
 
 class Assignments:
@@ -41,6 +44,24 @@ class Assignments:
         self.ended = frozenset(ended)
         self.is_known = True
         return {key for key in before.keys() | self._desired.keys() if before.get(key) != self._desired.get(key)}
+
+    def without_rivals(
+        self, desired: Mapping[ReplicaKey, DesiredInstance], with_containers: Iterable[ReplicaKey]
+    ) -> Mapping[ReplicaKey, DesiredInstance]:
+        """Returns ``desired`` without the keys whose text another key has on this node.
+
+        Files are named by that text, and an owner can find two names that give the same. One workload could then read the
+        files of another that runs on a dataset.
+        """
+        if desired.keys() <= self._desired.keys():
+            return desired
+        holders: dict[str, ReplicaKey] = {}
+        for key in (*self._desired, *with_containers, *self.statuses, *desired):
+            holders.setdefault(key.text, key)
+        held = set(holders.values())
+        for key in desired.keys() - held:
+            log.warning("%s is not run: the files of another workload here have the same name", key.text)
+        return {key: instance for key, instance in desired.items() if key in held}
 
     def __contains__(self, key: ReplicaKey) -> bool:
         return key in self._desired
@@ -103,7 +124,11 @@ class Plans:
         networks: Networks | RuntimeNetworks | None,
         classes: RuntimeClasses = RUNC_ALONE,
         share: Callable[[], Figures | None] = lambda: None,
+        *,
+        bounds_guests: bool = True,
     ) -> None:
+        """``bounds_guests``: the runtime holds all guests together to a part of the machine."""
+        self._bounds_guests = bounds_guests
         self._node = node
         self._log_paths = log_paths
         self._volumes = volumes
@@ -152,4 +177,5 @@ class Plans:
             classes=self._classes,
             nfs=self._volumes.nfs.find,
             share=None if desired.own else self._share(),
+            requests_are_limits=not (desired.own or self._bounds_guests),
         )

@@ -246,6 +246,14 @@ class DatasetGuard:
                     hint=f"ask {terms.dataset.contact if terms else 'the site'} to allow `{permission}` for the dataset",
                 )
 
+    def shows_output(self, key: ReplicaKey, datasets: Collection[str]) -> bool:
+        """True if the Instance's owner may read its log."""
+        try:
+            self.check(key, datasets, Permission.LOGS)
+        except Forbidden:
+            return False
+        return True
+
     async def open(self, key: ReplicaKey, datasets: Collection[str], permission: Permission, words: Sequence[str] = ()) -> None:
         """Returns once the owner may open a session and the record says so. Raises Forbidden."""
         self.check(key, datasets, permission)

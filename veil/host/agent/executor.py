@@ -13,7 +13,16 @@ from typing import Protocol
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.outbound.routes import ROUTES, own_address
 from veil.base.types import Clock, ReplicaKey
-from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
+from veil.errors import (
+    Conflict,
+    ContainerFailed,
+    Forbidden,
+    ImageUnavailable,
+    NotFound,
+    PreparationFailed,
+    Unavailable,
+    VeilError,
+)
 from veil.host.agent.backoff import History, failed_start, first_start, history_in, restarted
 from veil.host.agent.containers import Containers
 from veil.host.agent.dataset_guard import DatasetGuard
@@ -203,10 +212,12 @@ class Executor:
         return True
 
     async def _start(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> None:
-        """Starts a container. A refusal counts as one of its runs, unless the node's disk is full."""
+        """Starts a container. A refusal counts as one of its runs, unless the node itself has failed, or its disk is full."""
         try:
             async with self._starts.hold(key.namespace_id, at_most_s=START_MAX_S):
                 await self._containers.start(action.id)
+        except PreparationFailed:
+            raise
         except ContainerFailed as error:
             if not says_disk_is_full(error) and not await self._is_disk_full(plan, error):
                 self.remember(key, action.container, failed_start(self.history(key, action.container), self._clock.now_s()))

@@ -385,9 +385,10 @@ class InstanceReconciler:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         reports = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
+        if self._datasets is not None and not self._datasets.shows_output(key, plan.datasets):
+            cause = ""  # a runtime's error can quote a path that the program has made
         if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
             reports = tuple(map(without_last_words, reports))
-            cause = ""  # a runtime's error can quote a path that the program has made
             if status.phase in ("Succeeded", "Failed"):
                 is_stopping = any(map(is_running, actual))
                 is_frozen = not is_stopping and await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)

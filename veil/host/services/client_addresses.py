@@ -13,6 +13,9 @@ from typing import NamedTuple
 STAND_INS = IPv4Network("240.0.0.0/4")
 """No packet leaves for this range, which is reserved (RFC 1112). It has room for a Pod network of 20 bits, and for 8 more."""
 
+CARRIER_MARK = 0x56
+"""The firewall translates only packets with this mark. No container has the capability to set one, also with hostNetwork."""
+
 
 class PodEnd(NamedTuple):
     """Says how the carrier reaches one Instance here, for one client. With a ``link``, ``host`` is a stand-in."""
@@ -27,6 +30,7 @@ class PodEnd(NamedTuple):
             new_socket.setblocking(False)
             if self.link:
                 new_socket.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, self.link.encode())
+                new_socket.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, CARRIER_MARK)
         except OSError:
             new_socket.close()
             raise

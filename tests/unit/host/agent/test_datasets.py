@@ -9,6 +9,7 @@ import pytest
 
 from tests.doubles.runtime import Behaviour
 from tests.unit.host.agent.hospital import DATA, GOOD, OTHER, OWNER, VOLUMES, Hospital
+from veil.base.types import ReplicaKey
 from veil.errors import ContainerFailed, Forbidden, InvalidInput
 from veil.features.kubernetes_member.objects.planning import plan_for_pod
 from veil.host.agent.agent import RESYNC_S
@@ -345,3 +346,23 @@ async def test_a_database_is_open_while_its_rule_stands_and_is_on_record(hospita
     assert "may connect to: 10.0.0.5:5432." in hospital.events("set-rules")[-1].detail
     await hospital.rules(connectTo=["10.0.0.5:5433"])
     assert "withdrawn its permission for connections to 10.0.0.5:5432" in await hospital.ending()
+
+
+async def test_two_keys_with_one_text_never_share_files(hospital: Hospital, host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ReplicaKey, "text", property(lambda key: "v0123456789abcdef-g1-r0"))
+    study = hospital.study()
+    rival = replace(host.instance(2), spec={"containers": [{"name": "rival", "image": "other:1"}]})
+    host.want(study)
+    host.want(rival, study)
+    await host.until(host.running, 60)
+    await asyncio.sleep(2 * RESYNC_S)
+    assert (list(host.running()), host.count("start")) == ([host.id()], 1)
+
+
+@pytest.mark.parametrize("allowed", [[], ["logs"]])
+async def test_a_start_error_is_shown_only_to_a_reader_of_the_log(hospital: Hospital, host: Any, allowed: list[str]) -> None:
+    await hospital.rules(allow=allowed)
+    host.machine.fail_next("start", ContainerFailed("open /tmp/Zq7marker: not a directory"))
+    host.want(hospital.study(restartPolicy="Never"))
+    await host.until(lambda: host.status().phase == "Failed", 60)
+    assert ("Zq7marker" in repr(host.agent.details(host.key()))) == bool(allowed)

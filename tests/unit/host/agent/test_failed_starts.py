@@ -9,7 +9,7 @@ import pytest
 
 from tests.doubles.runtime import Behaviour
 from tests.unit.host.agent.host import Host
-from veil.errors import ContainerFailed
+from veil.errors import ContainerFailed, PreparationFailed
 
 pytestmark = pytest.mark.looptime
 
@@ -65,3 +65,9 @@ async def test_a_full_disk_costs_no_try(host: Host) -> None:
     host.machine.fail_next("start", ContainerFailed(f"write state: {os.strerror(errno.ENOSPC)}"))
     host.want(host.instance(restartPolicy="Never"))
     await host.until(lambda: host.status().phase == "Running", 60)
+
+
+async def test_a_fault_of_the_node_itself_is_no_run(host: Any) -> None:
+    host.machine.fail_next("start", PreparationFailed("the process that answers containers is silent"))
+    host.want(host.instance(restartPolicy="Never"))
+    await host.until(host.running, 60)

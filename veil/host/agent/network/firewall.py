@@ -20,7 +20,7 @@ from veil.host.agent.network.policy_rules import narrowed
 from veil.host.datasets.addresses import DatabaseAddress
 from veil.host.runtime.ports import PortMapping
 from veil.host.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
-from veil.host.services.client_addresses import STAND_INS
+from veil.host.services.client_addresses import CARRIER_MARK, STAND_INS
 from veil.host.services.policies import Policies
 from veil.host.services.state import SiteLimit, Uplink
 
@@ -246,7 +246,7 @@ def _client_addresses(instances: Iterable[Attached], network: IPv4Network | None
         return "", ""
     client = f"ct original ip daddr & {network.hostmask} | {network.network_address}"
     return (
-        f"  ip daddr {STAND_INS} meta skuid 0 dnat ip to oifname map {_set(servers)}",
+        f"  ip daddr {STAND_INS} meta mark {CARRIER_MARK} dnat ip to oifname map {_set(servers)}",
         f"  oifname @links ip saddr {gateway} ct status dnat ct original ip daddr {STAND_INS} snat ip to {client}",
     )
 

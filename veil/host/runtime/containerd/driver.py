@@ -28,7 +28,16 @@ from veil.base.concurrency.loops import restart_on_error
 from veil.base.concurrency.retries import retrying
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.identity import DiskKey
-from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
+from veil.errors import (
+    AlreadyExists,
+    Conflict,
+    ContainerFailed,
+    ImageUnavailable,
+    NotFound,
+    PreparationFailed,
+    RuntimeUnavailable,
+    VeilError,
+)
 from veil.host.released.listeners import without_listener
 from veil.host.released.outside_users import check_outside
 from veil.host.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
@@ -304,9 +313,8 @@ class ContainerdRuntime:
             except VeilError as error:
                 await self._remove_task(id)
                 await self._set_labels(record, {STARTED: ""})
-                raise ContainerFailed(
-                    f"container {id} did not start: {error.message}", hint=error.hint or "check its command"
-                ) from error
+                kind = PreparationFailed if isinstance(error, PreparationFailed) else ContainerFailed
+                raise kind(f"container {id} did not start: {error.message}", hint=error.hint or "check its command") from error
 
     async def stop(self, id: str, *, grace_s: float = 30.0) -> Container:
         record = await self._get_record(id)
@@ -719,4 +727,4 @@ def _create_logs(id: str, logs: Sequence[Path]) -> None:
         try:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640))
         except OSError as error:
-            raise ContainerFailed(f"container {id}: log file {path}: {error.strerror}", hint="create its directory") from error
+            raise PreparationFailed(f"container {id}: its log file: {error.strerror}", hint="create its directory") from error

@@ -16,7 +16,7 @@ from typing import Any
 
 from veil.base.durable import replacing
 from veil.base.identity import DiskKey
-from veil.errors import ContainerFailed
+from veil.errors import ContainerFailed, PreparationFailed
 from veil.host.runtime.machine.mounts import mount, unmount
 
 _SEALED = "veil.dev/process"
@@ -86,7 +86,9 @@ class Launches:
                 opened = {**spec, "process": process, "annotations": annotations}
                 (self._specs / id).write_text(json.dumps(opened | self._hooks(id, spec)))
         except OSError as error:
-            raise ContainerFailed(f"{self._home}: {error.strerror}", hint="run `veil doctor` on the node") from error
+            raise PreparationFailed(
+                f"its launcher cannot be written: {error.strerror}", hint="run `veil doctor` on the node"
+            ) from error
         return str(launcher)
 
     def _hooks(self, id: str, sealed: Mapping[str, Any]) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from veil.errors import ContainerFailed, VeilError
+from veil.errors import PreparationFailed, VeilError
 from veil.host.runtime.containerd.connection import ContainerdConnection
 from veil.host.runtime.containerd.isolation.user_namespace import root_outside
 from veil.host.runtime.containerd.isolation.views import needs_covers
@@ -97,7 +97,7 @@ class SharedNamespaces:
                         await self._tasks.pause(id)
             yield
         if await self._pid_of(joined) != pid:  # another process may have got its pid
-            raise ContainerFailed("the container whose processes it joins has restarted", hint="try again")
+            raise PreparationFailed("the container whose processes it joins has restarted", hint="try again")
 
     async def thaw_left(self, records: Iterable[Any], tasks: Mapping[str, Task]) -> None:
         """Thaws what stayed frozen because a driver was killed, or because containerd was away."""
@@ -127,7 +127,7 @@ class SharedNamespaces:
     async def _pid_of(self, id: str) -> int:
         task = await self._tasks.get(id)
         if task is None or task.state is not ContainerState.RUNNING:
-            raise ContainerFailed("the container whose processes it joins does not run", hint="wait until it does")
+            raise PreparationFailed("the container whose processes it joins does not run", hint="wait until it does")
         return task.pid
 
 

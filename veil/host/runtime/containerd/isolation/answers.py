@@ -9,7 +9,7 @@ from pathlib import Path
 
 from veil.base.durable import replace_file
 from veil.base.processes import subprocesses
-from veil.errors import ContainerFailed
+from veil.errors import PreparationFailed
 from veil.host.runtime.containerd.isolation import answerer, trap
 from veil.host.runtime.machine.cgroups import UNLIMITED, roots, set_limits
 from veil.host.runtime.machine.leftovers import cgroup_members, kill_all, remove_cgroups
@@ -81,7 +81,7 @@ class Answers:
             self._keeping[1].start()
         keeper = self._keeping[0]
         if not keeper.connected.wait(START_DEADLINE_S):
-            raise ContainerFailed(
+            raise PreparationFailed(
                 f"the process that answers containers does not start: {keeper.problem or 'it is silent'}",
                 hint=f"see {self._home / answerer.ANSWERER}.log",
             )

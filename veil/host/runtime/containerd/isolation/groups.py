@@ -43,10 +43,10 @@ class ContainerGroups:
         self.weight = SharedWeight(parent)
         """The CPU weight of all containers together; the node sets it."""
         if apart:
-            self._guests = f"{parent}/guests"
+            self.guests = f"{parent}/guests"
             self._own = f"{parent}/own"
         else:
-            self._guests = parent
+            self.guests = parent
             self._own = parent
         self._sizes: dict[str, CgroupLimits] = {}
         """What each group should have; empty without a share."""
@@ -61,19 +61,19 @@ class ContainerGroups:
         return bool(self._sizes)
 
     def group_of(self, spec: ContainerSpec) -> str:
-        return self._guests if spec.guest else self._own
+        return self.guests if spec.guest else self._own
 
     def find(self, id: str) -> str:
         """Returns the cgroup of a container that has a task. It touches no disk."""
         for root in roots():
-            for group in (self._guests, self._own, self.parent):
+            for group in (self.guests, self._own, self.parent):
                 if os.path.isdir(f"{root}/{group}/{id}"):
                     return f"{group}/{id}"
         return f"{self.parent}/{id}"
 
     def memory_limits(self) -> dict[str, int]:
         """Returns the memory that a container without a limit has in each group. Blocks."""
-        return {group: memory_limit(roots(), group) for group in (self._guests, self._own)}
+        return {group: memory_limit(roots(), group) for group in (self.guests, self._own)}
 
     def cpu_milli_of(self, group: str) -> int:
         """Returns a group's part of the processors; 0 for all."""
@@ -104,9 +104,9 @@ class ContainerGroups:
         because cgroup v1 accepts no less. ``requests`` has the memory of containers without a limit, by id.
         """
         with self._limiting:
-            self._sizes = {} if share is None else {self._guests: _or_least(share), self._own: _rest(whole, share)}
-            groups = {self._guests, self._own} - {self.parent}
-            limits = {group: self._plan(group, requests, notice=notice and group == self._guests) for group in groups}
+            self._sizes = {} if share is None else {self.guests: _or_least(share), self._own: _rest(whole, share)}
+            groups = {self.guests, self._own} - {self.parent}
+            limits = {group: self._plan(group, requests, notice=notice and group == self.guests) for group in groups}
             if share is not None:
                 parts = [*limits.values(), BESIDE]
                 whole = replace(

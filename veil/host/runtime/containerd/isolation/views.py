@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.base.concurrency.loops import on_beat
-from veil.errors import ContainerFailed
+from veil.errors import ContainerFailed, PreparationFailed
 from veil.host.runtime.containerd.isolation import proc_files
 from veil.host.runtime.containerd.isolation.answerer import CALLS, CONTAINERS
 from veil.host.runtime.containerd.isolation.answers import GUESTS_READ, Answers, is_kernel_too_old, why_unanswered
@@ -96,7 +96,9 @@ class Views:
             await asyncio.to_thread(self.renew)
             next_s = loop.time() + on_beat(PERIOD_S)
             while (left_s := next_s - loop.time()) > 0:
-                await (asyncio.sleep(READ_PERIOD_S) if until_s else self._readers.wait(left_s))
+                if not until_s:
+                    await self._readers.wait(left_s)
+                await asyncio.sleep(READ_PERIOD_S - loop.time() % READ_PERIOD_S)  # a guest sees this beat, so it is fixed
                 until_s |= dict.fromkeys(self._readers.take(), loop.time() + READ_FOR_S)
                 until_s = {id: end_s for id, end_s in until_s.items() if end_s > loop.time()}
                 if until_s:
@@ -178,7 +180,9 @@ class Views:
                 *view.covers(directory, spec, self._count_in(directory), has_gpus=spec["annotations"][_COVERED] == _WITH_GPUS),
             )
         except OSError as error:
-            raise ContainerFailed(f"its /proc and /sys cannot be made: {error}", hint="run `veil doctor` on the node") from error
+            raise PreparationFailed(
+                f"its /proc and /sys cannot be made: {error}", hint="run `veil doctor` on the node"
+            ) from error
 
     def _prepare(self) -> None:
         with self._lock:
@@ -222,10 +226,10 @@ class Views:
             self._readers.watch(directory)
 
     def _renew_readers(self, ids: Iterable[str]) -> None:
-        """Rewrites the files of the first READERS_MAX containers of each group."""
+        """Rewrites the files of the first READERS_MAX containers of each group. Guests do not wait for the owner's."""
         renewed: Counter[str] = Counter()
-        for id in ids:
-            group = os.path.dirname(self._groups.find(id))
+        groups = {id: os.path.dirname(self._groups.find(id)) for id in ids}
+        for id, group in sorted(groups.items(), key=lambda entry: entry[1] != self._groups.guests):
             renewed[group] += 1
             if renewed[group] <= READERS_MAX:
                 self._renew(id, self._containers / id, also_idle=True)
