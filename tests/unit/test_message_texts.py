@@ -47,6 +47,7 @@ READERS = {
     "veil/api/access/secret_files.py:check_whole": "the placeholder of a hidden value, in a user's manifest",
     "veil/api/kubernetes/protobuf.py:_unwrapped": "the name of a type",
     "veil/model/manifest/fates/describing.py:unhonoured_below": "a field's description, so that `veil explain` has it once",
+    "veil/model/manifest/fates/empty_texts.py:_is_plain_text": "the name of a type",
     "veil/model/manifest/fates/judging.py:fate_at": "the name of a protobuf message",
     "veil/model/manifest/fates/messages.py:short": "the name of a protobuf message",
     "veil/host/signatures/bundles.py:tagged_bundle": "the type of a signature of cosign",

@@ -33,6 +33,8 @@ from veil.client.kinds import (
 )
 from veil.errors import InvalidInput
 from veil.model.manifest.ending import ended
+from veil.model.manifest.fates.empty_texts import without_empty_texts
+from veil.model.manifest.fates.messages import message_of
 from veil.model.manifest.kubernetes import bare_pods, controller_revisions, deployments, jobs, volume_claims
 from veil.model.manifest.kubernetes.forms import KubernetesForm, form_of
 from veil.model.manifest.kubernetes.init_resources import in_template
@@ -155,7 +157,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
     wanted = (kind.resource.api_version, kind.resource.kind)
     form = form_of(*(("v1", "Namespace") if kind.stored == "Namespace" else wanted))
     if form is None or kind.view:
-        return in_template(obj) if kind.stored == "Workload" else obj
+        return in_template(obj) if kind.stored == "Workload" else without_empty_texts(obj, message_of(*wanted))
     for key, value in zip(("apiVersion", "kind"), wanted, strict=True):
         if kind.stored != "Namespace" and obj.get(key, value) != value:
             raise InvalidInput(f"the {key} in the data ({obj[key]}) does not match the expected ({value})")

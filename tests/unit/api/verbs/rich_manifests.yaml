@@ -108,6 +108,10 @@
     updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}
     selector: {matchLabels: {app: web}}
     template: {metadata: *labelled, spec: *pod}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: data}
+  spec: {accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Gi}}}
 - apiVersion: batch/v1
   kind: Job
   metadata: {name: import}

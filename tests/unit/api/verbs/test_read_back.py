@@ -3,24 +3,20 @@
 import dataclasses
 import json
 import re
-from collections.abc import AsyncIterator, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
-import yaml
 from msgspec.structs import replace
 
-from tests.doubles.api import FakeNode
-from tests.unit.secrecy.objects.world import World, cluster, envelope_of, introduce, valid
+from tests.unit.api.verbs.home_node import RICH, HomeNode, named
+from tests.unit.secrecy.objects.world import envelope_of, valid
 from veil.api.kinds import KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
-from veil.api.server import ApiServer
 from veil.api.validation import as_stored
 from veil.api.verbs.patching import STRATEGIC
 from veil.base.types import LABEL_GITSOURCE, Digest, Obj
-from veil.client.api import ApiClient
-from veil.client.kinds import DEPLOYMENTS, Resource
+from veil.client.kinds import DEPLOYMENTS
 from veil.features.gitops.owner import mark
 from veil.features.gitops.sync.cluster import Cluster
 from veil.features.gitops.sync.plan import DescribedObject, Facts, plan
@@ -30,60 +26,14 @@ from veil.model.manifest.validation.validate import validate_object
 from veil.model.manifest.values.container_resources import RESERVED_ONLY
 from veil.model.rollout.names import TEMPLATE_GENERATION
 from veil.model.wire.needs import ContainerResources
-from veil.model.wire.policy import NEW_CLUSTER, write_policy
-from veil.secrecy.access.role_book import RoleBook
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.contents import Contents
-from veil.secrecy.objects.reader import ChainReader
-
-RICH: list[Obj] = yaml.load(Path(__file__).with_name("rich_manifests.yaml").read_text(), yaml.CSafeLoader)
 
 HELLO = ("Workload", "default", "hello")
 BURSTING: Obj = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"cpu": "200m", "memory": "64Mi"}}
 
 _OMITTED = re.compile(r"\.(value|readOnly|initialDelaySeconds|paused|requests|nodeSelector|tolerations|env)$")
 """Kubernetes leaves these fields out, too, where they are zero or empty."""
-
-
-@dataclasses.dataclass
-class HomeNode:
-    world: World
-    client: ApiClient
-
-    async def read(self, obj: Obj) -> Obj:
-        """Returns the object once the node has put it together from the chain."""
-        node = self.world.first
-        await ChainReader(node.store, node.projection, Contents(node.mesh, node.identity, node.projection), node.mesh).sync()
-        resource = resource_of(obj)
-        return await self.client.get(resource, obj["metadata"]["name"], "default" if resource.namespaced else "")
-
-    async def apply(self, obj: Obj) -> Obj:
-        resource = resource_of(obj)
-        metadata = obj["metadata"] | ({"namespace": "default"} if resource.namespaced else {})
-        await self.client.apply(resource, obj | {"metadata": metadata}, manager="test")
-        return await self.read(obj)
-
-
-@pytest.fixture
-async def home(tmp_path: Path) -> AsyncIterator[HomeNode]:
-    async with cluster(1) as world:
-        await world.first.chain.set_policy(write_policy(NEW_CLUSTER))
-        await introduce(world.first, "home")
-        await world.settle()
-        served = FakeNode(tmp_path)
-        served.roles = RoleBook(tmp_path / "roles", world.first.store, str.encode, served.sources.clock)
-        sources = served.sources_with(store=world.first.store, writer=world.first.writer)
-        served.server = ApiServer(sources, served.access_log)
-        await served.start()
-        async with served.client() as client:
-            yield HomeNode(world, client)
-        await served.close()
-
-
-def resource_of(obj: Obj) -> Resource:
-    return next(
-        kind.resource for kind in KINDS if (kind.resource.api_version, kind.resource.kind) == (obj["apiVersion"], obj["kind"])
-    )
 
 
 def lost(written: Any, read: Any, path: str = "") -> Iterator[str]:
@@ -96,10 +46,6 @@ def lost(written: Any, read: Any, path: str = "") -> Iterator[str]:
             yield from lost(*pair, f"{path}[{index}]")
     elif written != read and not (read is None and _OMITTED.search(path) and not written):
         yield f"{path}: {written!r} became {read!r}"
-
-
-def named(obj: Obj) -> str:
-    return f"{obj['kind']}/{obj['metadata']['name']}"
 
 
 def a_deployment(resources: Obj, image: str = "busybox:1", *, first: Obj | None = None, **notes: str) -> Obj:
@@ -144,7 +90,7 @@ async def git_drift(home: HomeNode, deployment: Obj) -> bool:
 
 def test_every_kind_that_users_write_has_a_rich_manifest() -> None:
     written = {kind.resource.kind for kind in KINDS if kind.anchored or kind.why_no_effect or kind.grants} | {"Pod"}
-    assert written - {obj["kind"] for obj in RICH} == {"PersistentVolumeClaim"}
+    assert written <= {obj["kind"] for obj in RICH}
 
 
 @pytest.mark.simulation(in_ci=True)

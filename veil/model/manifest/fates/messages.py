@@ -41,6 +41,11 @@ def table() -> MessageTable:
     return MessageTable(document["kinds"], messages)
 
 
+def message_of(api_version: str, kind: str) -> str:
+    """Returns the message of a kind; empty for a custom resource."""
+    return table().kinds.get(f"{api_version} {kind}", "")
+
+
 @cache
 def fields_of(message: str) -> dict[str, MessageField]:
     """Returns the fields of a message by their names in JSON; none for the type of a single value."""

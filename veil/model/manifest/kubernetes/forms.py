@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 from veil.base.types import Obj
 from veil.model.manifest import autoscalers, schemas
+from veil.model.manifest.fates.empty_texts import without_empty_texts
 from veil.model.manifest.fates.fields import Fate, Treatment
 from veil.model.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_metadata, unhonoured, without_usual
-from veil.model.manifest.fates.messages import table
+from veil.model.manifest.fates.messages import message_of
 from veil.model.manifest.kubernetes import (
     autoscaling,
     bare_pods,
@@ -56,11 +57,11 @@ class KubernetesForm(NamedTuple):
     @property
     def message(self) -> str:
         """Returns the name of its type among Kubernetes' messages; empty for a custom resource."""
-        return table().kinds.get(f"{self.api_version} {self.kind}", "")
+        return message_of(self.api_version, self.kind)
 
     def read(self, obj: Obj) -> Obj:
         """Returns ``obj`` in our form."""
-        return self.translate(without_usual(obj, self.message, is_neutral))
+        return self.translate(without_usual(without_empty_texts(obj, self.message), self.message, is_neutral))
 
     def locate(self, located: Located) -> Located:
         """Returns an object in our form whose errors name the fields of this one."""

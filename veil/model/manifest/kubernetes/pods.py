@@ -168,6 +168,8 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
                 _container(item, kept, ignored["container"], is_init=is_init) if isinstance(item, dict) else item
                 for item in pod[kind]
             ]
+    if isinstance(pod.get("imagePullSecrets"), list):  # a kubelet skips an entry without a name
+        pod["imagePullSecrets"] = [entry for entry in pod["imagePullSecrets"] if entry != {}]
     if isinstance(pod.get("volumes"), list):
         kept.datasets = dict.fromkeys(named_plainly(pod["volumes"]), True)
         pod["volumes"] = [from_csi(volume) for volume in pod["volumes"]]
