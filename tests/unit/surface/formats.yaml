@@ -265,6 +265,8 @@ messages:
     veil/endorsed-leaves.1: "0.9.0"
     veil/standby-question.1: "0.9.0"
     veil/standby-names.1: "0.9.0"
+    veil/narrowed-names.1: "0.10.0"
+    veil/chosen-replicas.1: "0.10.0"
     veil/standby-answer.1: "0.9.0"
     veil/names-deposit.1: "0.9.0"
     veil/held-replica.1: "0.9.0"

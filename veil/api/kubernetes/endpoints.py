@@ -7,8 +7,10 @@ changes of the Service alone: clients that need to know who is ready watch pods.
 import uuid
 from collections.abc import Iterator
 
+from veil.api.kubernetes.revisions import instances_of, labels_by_generation
 from veil.base.types import Obj
 from veil.host.services.addresses import usual
+from veil.model.manifest.network.replica_choices import LabelsByGeneration
 from veil.model.manifest.network.services import Listed, listed
 from veil.model.store.objects import ObjectStore
 
@@ -56,21 +58,25 @@ def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
 
 
 def _listed(service: Obj, store: ObjectStore) -> Listed:
+    def labels(workload: Obj) -> LabelsByGeneration:
+        return labels_by_generation(workload, (pod["spec"]["generation"] for pod in instances_of(workload, store)), store)
+
     namespace = service["metadata"]["namespace"]
     name = service["metadata"]["name"]
-    services = listed(store.list("Workload", namespace), [service])
+    services = listed(store.list("Workload", namespace), [service], labels)
     return next((entry for entry in services if entry.name == name), Listed(name, (), ()))
 
 
 def _replicas(service: Obj, behind: Listed, store: ObjectStore) -> Iterator[tuple[str, Obj]]:
     """Yields the address and the newest Instance of each replica."""
     metadata = service["metadata"]
-    workloads = {backend.workload for backend in behind.workloads}
+    choices = {backend.workload: backend.choice for backend in behind.workloads}
     newest: dict[str, Obj] = {}
-    for instance in store.list("Instance", metadata["namespace"]) if workloads else ():
+    for instance in store.list("Instance", metadata["namespace"]) if choices else ():
         spec = instance["spec"]
         phase = (instance.get("status") or {}).get("phase")
-        if spec["workload"] in workloads and phase not in ("Terminating", "Succeeded", "Failed"):
+        is_selected = spec["workload"] in choices and choices[spec["workload"]].includes(spec["generation"], spec["replica"])
+        if is_selected and phase not in ("Terminating", "Succeeded", "Failed"):
             replica = f"{spec['workload']}-{spec['replica']}"
             if replica not in newest or newest[replica]["spec"]["generation"] < spec["generation"]:
                 newest[replica] = instance

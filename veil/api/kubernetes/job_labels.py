@@ -1,15 +1,7 @@
 """Programs find a Job's pods by its uid, which they read from its template's labels. These are shown, and never stored."""
 
 from veil.base.types import Obj
-from veil.model.manifest.kubernetes import jobs
-
-_NAMES = ("controller-uid", "batch.kubernetes.io/controller-uid")
-
-
-def uid_labels(workload: Obj) -> dict[str, str]:
-    """Returns the labels with a Job's uid, and none for other Workloads. The template's own labels override these."""
-    uid = workload["metadata"].get("uid")
-    return dict.fromkeys(_NAMES, uid) if uid and jobs.holds(workload) else {}
+from veil.model.manifest.kubernetes.jobs import uid_labels
 
 
 def with_uid_labels(job: Obj, workload: Obj) -> Obj:

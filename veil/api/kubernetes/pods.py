@@ -3,13 +3,13 @@
 import uuid
 
 from veil.api.kubernetes.ephemeral_specs import WRITTEN, ephemeral_of
-from veil.api.kubernetes.job_labels import uid_labels
 from veil.api.kubernetes.pod_status import ENDED, PodStatus
 from veil.base.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.model.kube_rules import ephemeral
 from veil.model.kube_rules.pod_names import host_name
 from veil.model.manifest.fates.messages import fields_of
 from veil.model.manifest.kubernetes import deployments
+from veil.model.manifest.kubernetes.jobs import uid_labels
 from veil.model.manifest.kubernetes.pods import POD_RULES, pod_of
 from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
 from veil.model.manifest.pod_labels import JOB_INDEX, given_labels
@@ -42,7 +42,7 @@ def pod(
     if template and (added := ephemeral_of(instance, template)):
         spec[ephemeral.FIELD] = added
     metadata = _metadata(instance, template) | (_owners(running_workload, replica_set) if template else {})
-    metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
+    metadata["labels"] = labels_of_pod(instance, template, workload)
     if (template.get(POD_RULES) or {}).get("indexed"):
         number = instance["spec"]["replica"]
         metadata["annotations"] = (metadata.get("annotations") or {}) | {JOB_INDEX: str(number)}
@@ -96,7 +96,7 @@ def _owners(workload: Obj, replica_set: Obj | None) -> Obj:
 
 
 def _metadata(instance: Obj, template: Obj) -> Obj:
-    """Returns the pod's metadata, with the template's labels and annotations, by which tools look for pods."""
+    """Returns the pod's metadata, with the template's annotations."""
     metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"} | {"uid": identity(instance)}
     marks = metadata.get("annotations") or {}
     written = template.get("metadata") or {}
@@ -109,16 +109,17 @@ def _metadata(instance: Obj, template: Obj) -> Obj:
         metadata["deletionTimestamp"] = marks[ENDING_SINCE]
     if written.get("annotations"):
         metadata["annotations"] = written["annotations"] | marks
-    return {**metadata, "labels": labels_of_pod(instance, template)}
+    return metadata
 
 
-def labels_of_pod(instance: Obj, template: Obj) -> dict[str, str]:
-    """Returns the labels of the Instance's pod."""
+def labels_of_pod(instance: Obj, template: Obj, workload: Obj | None) -> dict[str, str]:
+    """Returns the labels of the Instance's pod. Those of its workload are the present ones, by which Services select it."""
     own = instance["metadata"].get("labels") or {}
     written = template.get("metadata") or {}
     fixed = {name: value for name, value in own.items() if name.startswith("veil.dev/")}
     fixed |= given_labels(template, own.get(LABEL_WORKLOAD, ""), instance["spec"].get("replica", 0))
-    return {**own, **(written.get("labels") or {}), **fixed}
+    inherited = uid_labels(workload) | (workload["metadata"].get("labels") or {}) if workload else own
+    return {**inherited, **(written.get("labels") or {}), **fixed}
 
 
 def _volume(volume: Obj, instance: Obj) -> Obj:

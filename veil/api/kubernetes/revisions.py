@@ -4,11 +4,15 @@ Kubernetes names a template by its hash. Here its name is the number of the olde
 guess what is hidden from them. The labels are shown, and never stored.
 """
 
-from veil.base.types import LABEL_WORKLOAD, Obj
+from collections.abc import Iterable
+
+from veil.base.types import LABEL_GENERATION, LABEL_WORKLOAD, Obj
 from veil.model.manifest.kubernetes import daemonsets, deployments, statefulsets
 from veil.model.manifest.kubernetes.controller_revisions import REVISION_HASH
 from veil.model.manifest.kubernetes.deployments import TEMPLATE_HASH
-from veil.model.rollout.instance import desired_of, observed_of
+from veil.model.manifest.network.replica_choices import LabelsByGeneration
+from veil.model.manifest.network.services import labels_of
+from veil.model.rollout.instance import desired_of, observed_of, template_generation
 from veil.model.rollout.state import TERMINATING, Observed
 from veil.model.store.objects import ObjectStore
 from veil.secrecy.objects import revisions
@@ -21,6 +25,22 @@ def hash_labels(revision: Obj, store: ObjectStore) -> dict[str, str]:
         return {REVISION_HASH: first_with_template(revision, store)["metadata"]["name"]}
     label = TEMPLATE_HASH if deployments.holds(workload) else REVISION_HASH if daemonsets.holds(workload) else ""
     return {label: str(first_with_template(revision, store)["spec"]["revision"])} if label else {}
+
+
+def labels_by_generation(workload: Obj, generations: Iterable[int], store: ObjectStore) -> LabelsByGeneration:
+    """Returns the labels that a Workload's pods show in these generations, and in the newest.
+
+    A pod whose Revision this node has not kept shows the newest template.
+    """
+    metadata = workload["metadata"]
+    newest = template_generation(workload)
+    labels = {}
+    for generation in {*generations, newest}:
+        revision = store.find(revisions.KIND, metadata.get("namespace", ""), f"{metadata['name']}-{generation}")
+        spec = (revision["spec"]["workload"] if revision and generation != newest else workload).get("spec")
+        hashed = hash_labels(revision, store) if revision else {}
+        labels[generation] = {**hashed, **labels_of(workload | {"spec": spec}), LABEL_GENERATION: str(generation)}
+    return labels
 
 
 def replica_set_counts(revision: Obj, store: ObjectStore) -> tuple[int, Obj]:

@@ -1,8 +1,8 @@
 """Programs look for one task among thousands by its labels. This filter checks them without making a Pod of each."""
 
-from veil.api.kubernetes.job_labels import uid_labels
 from veil.base.types import Obj, metadata_of
 from veil.model.kube_rules.selectors import Match, by_labels
+from veil.model.manifest.kubernetes.jobs import uid_labels
 from veil.model.manifest.kubernetes.task_pools import is_task
 from veil.model.manifest.pod_labels import given_labels
 from veil.model.store.objects import ObjectStore

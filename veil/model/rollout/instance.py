@@ -57,19 +57,22 @@ def _workload_plan_inputs(workload: Obj) -> tuple[object, ...]:
     return workload["metadata"] | {"resourceVersion": ""}, workload.get("spec"), (workload.get("status") or {}).get(RECORD)
 
 
-def desired_of(workload: Obj) -> Desired:
-    """Returns what a Workload asks for. That is no replicas once its deletion stops it.
+def template_generation(workload: Obj) -> int:
+    """Returns the generation of the template, as the API annotates it. Without that annotation it is the object's own, or 1."""
+    metadata = metadata_of(workload)
+    return int((metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata.get("generation", 1))
 
-    Its generation is that of the template, as the API annotates it. Without that annotation it is the object's own, or else 1.
-    """
+
+def desired_of(workload: Obj) -> Desired:
+    """Returns what a Workload asks for. That is no replicas once its deletion stops it."""
     metadata = metadata_of(workload)
     spec = workload.get("spec", {})
-    generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata.get("generation", 1)
+    generation = template_generation(workload)
     stops = bool(metadata.get("deletionTimestamp")) and RUNS_ON not in (metadata.get("annotations") or {})
     replicas = 0 if stops else int(spec.get("replicas", 1))
     record = ended(workload)
     desired = Desired(
-        generation=int(generation),
+        generation=generation,
         replicas=replicas,
         strategy=strategy_of(spec),
         knows_strategy="strategy" not in withheld_from(workload),
@@ -79,7 +82,7 @@ def desired_of(workload: Obj) -> Desired:
         ordered=bool(spec.get("ordered")),
         parallel=bool(spec.get("parallel")),
         partition=int(spec.get("partition", 0)),
-        is_over=record is not None and record.covers(int(generation), replicas),
+        is_over=record is not None and record.covers(generation, replicas),
         is_placed_by_number=bool(spec.get("together")),
         every_node=bool(spec.get("everyNode")),
     )

@@ -10,7 +10,7 @@ from nacl.secret import SecretBox
 
 from veil.base.types import PeerId
 from veil.errors import VeilError
-from veil.model.wire.codec import Message, decode
+from veil.model.wire.codec import Message, decode_one_of
 from veil.model.wire.peers.services import NamesDeposit
 from veil.model.wire.peers.updates import KeysDeposit
 from veil.model.wire.sealed import new_content_key, pad, unpad
@@ -35,11 +35,11 @@ def lock_box(content: bytes, committee: ShareHolders) -> Iterator[tuple[PeerId, 
         yield member, BoxShare(box, number, share)
 
 
-def open_box(deposits: Collection[NamesDeposit | KeysDeposit], threshold: int, form: type[M]) -> tuple[bytes, M] | None:
+def open_box(deposits: Collection[NamesDeposit | KeysDeposit], threshold: int, *forms: type[M]) -> tuple[bytes, M] | None:
     """Opens a box with the key shares of ``threshold`` deposits, and returns it with its content; None if none opens."""
     for box in {deposit.box for deposit in deposits}:
         for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
             with suppress(VeilError, CryptoError):  # a false share: other members may have true ones
                 key = join_secret({deposit.number: deposit.share for deposit in chosen})
-                return box, decode(unpad(SecretBox(key).decrypt(box)), form)
+                return box, decode_one_of(unpad(SecretBox(key).decrypt(box)), *forms)
     return None

@@ -12,7 +12,7 @@ from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, PeerId
 from veil.errors import VeilError
 from veil.model.wire.codec import decode, encode, sha256
-from veil.model.wire.peers.services import STANDBY_NAMES, StandbyAnswer, StandbyNames, StandbyQuestion
+from veil.model.wire.peers.services import STANDBY_NAMES, NarrowedNames, StandbyAnswer, StandbyNames, StandbyQuestion
 from veil.model.wire.peers.status import StatusRecord
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
@@ -44,7 +44,9 @@ async def ask_committee(
     answers = [answer for answer in replies if answer is not None]
     if len(answers) < committee.threshold:
         return None
-    if opened := open_box([answer.deposit for answer in answers if answer.deposit], committee.threshold, StandbyNames):
+    if opened := open_box(
+        [answer.deposit for answer in answers if answer.deposit], committee.threshold, StandbyNames, NarrowedNames
+    ):
         digest = sha256(opened[0])
         names = opened[1]
     votes = Counter(replica for answer in answers for replica in set(answer.replicas))

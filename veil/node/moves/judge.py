@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from veil.api.kubernetes.pods import labels_of_pod
+from veil.api.kubernetes.revisions import hash_labels
 from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import ManifestInvalid
@@ -141,10 +142,11 @@ class TurnJudge:
             revision = revisions.of_instance(self._store, instance)
             template = (revision["spec"]["workload"] if revision else workload)["spec"].get("template") or {}
             is_running = key in places and observed.phase == RUNNING
+            hashed = hash_labels(revision, self._store) if revision else {}
             pods[key] = CountedPod(
                 workload=workload["metadata"]["name"],
                 replicas=desired.replicas,
-                labels=labels_of_pod(instance, template),
+                labels=hashed | labels_of_pod(instance, template, workload),
                 is_running=is_running,
                 is_ready=is_running and observed.ready,
                 is_available=is_running and settled(workload, instance, self._clock.now_s()).ready,

@@ -8,12 +8,15 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
+from veil.api.kubernetes.revisions import labels_by_generation
 from veil.base.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
 from veil.model.manifest.kubernetes.task_pools import is_task
 from veil.model.manifest.network.network_policies import PolicyTable
+from veil.model.manifest.network.replica_choices import ALL_REPLICAS, LabelsByGeneration, ReplicaChoice
 from veil.model.manifest.network.service_faults import ServiceFault, fault_of
 from veil.model.manifest.network.services import Listed, NameTable, WorkloadPorts, opens_unlisted
 from veil.model.manifest.network.sorted_table import SortedTable
+from veil.model.rollout.instance import template_generation
 from veil.model.store.ahead import Key
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore, WatchEvent
@@ -28,8 +31,10 @@ from veil.model.wire.peers.services import (
     SERVICE_WORKLOADS_MAX,
     SERVICES_MAX,
     AliasedWorkload,
+    ChosenReplicas,
     HeadlessWorkload,
     NamedService,
+    NarrowedNames,
     PortName,
     PreparedAnswer,
     ReadyReplica,
@@ -81,6 +86,8 @@ class _NamespaceCache:
     """The StandbyNames, and the answer that they were made of."""
     unready: set[str] = field(default_factory=set)
     """The names that also lead to replicas that run but are not ready."""
+    chosen: dict[str, tuple[ChosenReplicas, ...]] = field(default_factory=dict)
+    """The names that lead to some replicas of a workload only."""
 
     def mark_changed(self, names: Collection[str]) -> None:
         self.unanswered.update(names)
@@ -165,8 +172,8 @@ class KnownNames:
                     return True
         return False
 
-    def ready(self, workload_id: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
-        """Returns a workload's ready replicas, as their holders report. ``unready``: also those that only run."""
+    def ready(self, workload_id: ObjectId, unready: bool, choice: ReplicaChoice = ALL_REPLICAS) -> tuple[ReadyReplica, ...]:
+        """Returns the chosen replicas of a workload that are ready, as their holders report. ``unready``: also those that run."""
         replicas = self._ready.get((workload_id, unready)) or tuple(
             ReadyReplica(peer=holder.peer, generation=key.generation, replica=key.replica)
             for key, (holder, status) in sorted(self._holders.places_of(workload_id).items())
@@ -174,7 +181,9 @@ class KnownNames:
         )
         if replicas:
             self._ready[workload_id, unready] = replicas
-        return replicas
+        if choice == ALL_REPLICAS:
+            return replicas
+        return tuple(replica for replica in replicas if choice.includes(replica.generation, replica.replica))
 
     def answer(self, namespace: NamespaceId) -> PreparedAnswer:
         """Returns the answer for all nodes that may ask. It is the same object until its content changes."""
@@ -184,6 +193,11 @@ class KnownNames:
             if (name in cache.unready) != (listed is not None and listed.unready):
                 cache.unready ^= {name}
                 cache.standby = None
+            chosen = _chosen(cache.table, listed) if listed else ()
+            if chosen != cache.chosen.pop(name, ()):
+                cache.standby = None
+            if chosen:
+                cache.chosen[name] = chosen
             service = None if listed is None else self._service(cache.table, listed)
             if cache.encoded.put(name, None if service is None else encode(service)):
                 cache.services.put(name, service)
@@ -208,7 +222,9 @@ class KnownNames:
         cache = self._caches[namespace]
         if cache.standby is None or cache.standby[0] is not answer:
             policies = decode(answer.policies, NamespacePolicies) if answer.policies else None
-            names = StandbyNames(answer.services, tuple(sorted(cache.unready))[:SERVICES_MAX], policies)
+            fields = answer.services, tuple(sorted(cache.unready))[:SERVICES_MAX], policies
+            chosen = tuple(entry for service in answer.services for entry in cache.chosen.get(service.name, ()))
+            names = NarrowedNames(*fields, chosen) if chosen else StandbyNames(*fields)
             cache.standby = answer, encode(with_replicas(names, cache.name, ()))
         return cache.standby[1]
 
@@ -225,7 +241,7 @@ class KnownNames:
         )
 
     def _workload(self, workload: Obj, backend: WorkloadPorts, unready: bool) -> ServiceWorkload:
-        ready = self.ready(object_of(workload), unready)
+        ready = self.ready(object_of(workload), unready, backend.choice)
         name = public_name(workload)
         fields = name, backend.targets[:SERVICE_PORTS_MAX], backend.udp_targets[:SERVICE_PORTS_MAX], ready
         if name != backend.workload:
@@ -263,7 +279,9 @@ class KnownNames:
                 objects = self._start_over(namespace, cache)
             else:
                 objects = self._read_written(cache.name, written)
-            self._index_names(cache, cache.table.update(objects["Workload"], objects["Service"]))
+            self._index_names(
+                cache, cache.table.update({**self._with_other_generations(cache), **objects["Workload"]}, objects["Service"])
+            )
             if (policies := self._read_policies(namespace, cache, objects)) != cache.policies:
                 cache.policies = policies
                 cache.answer = None
@@ -271,6 +289,23 @@ class KnownNames:
             cache.written = set()
             cache.changed_workloads = set()
         return cache
+
+    def _labels(self, workload: Obj) -> LabelsByGeneration:
+        return labels_by_generation(workload, self._generations(workload), self._store)
+
+    def _generations(self, workload: Obj) -> set[int]:
+        return {template_generation(workload), *(key.generation for key in self._holders.places_of(object_of(workload)))}
+
+    def _with_other_generations(self, cache: _NamespaceCache) -> dict[str, Obj]:
+        """Returns the workloads of which a template has got its first replica or lost its last, since their labels were read."""
+        by_id = self._store.grouped("Workload", object_of)
+        changed = {workload["metadata"]["name"]: workload for id in cache.changed_workloads for workload in by_id.of(id)}
+        labels = cache.table.labels
+        return {
+            name: workload
+            for name, workload in changed.items()
+            if name in labels and labels[name].keys() != self._generations(workload)
+        }
 
     def _read_written(self, namespace: str, written: set[tuple[str, str]]) -> _Changes:
         objects: dict[str, dict[str, Obj | None]] = {kind: {} for kind in READ_KINDS}
@@ -283,7 +318,7 @@ class KnownNames:
         """Empties the tables, and returns all objects."""
         objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
         cache.name = next((str(obj["metadata"]["namespace"]) for by_name in objects.values() for obj in by_name.values()), "")
-        cache.table = NameTable()
+        cache.table = NameTable(self._labels)
         cache.policy_table = None
         cache.policy_ids = set()
         self._index_names(cache, [*cache.workloads_of])
@@ -337,6 +372,14 @@ class KnownNames:
             for obj in self._store.grouped(kind, _namespace_of).of(namespace)
             if self._unless_idle_task(obj)
         }
+
+
+def _chosen(table: NameTable, listed: Listed) -> tuple[ChosenReplicas, ...]:
+    return tuple(
+        ChosenReplicas(listed.name, public_name(table.workloads[backend.workload]), *backend.choice)
+        for backend in listed.workloads[:SERVICE_WORKLOADS_MAX]
+        if backend.choice != ALL_REPLICAS
+    )
 
 
 def _namespace_of(obj: Obj) -> NamespaceId:

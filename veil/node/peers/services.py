@@ -265,8 +265,10 @@ class ServiceDirectory:
             obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})
         ):
             return None
-        behind = (self._projection.names.id_of("Workload", namespace, backend.workload) for backend in listed.workloads)
-        ready = sum(len(self._names.ready(workload_id, listed.unready)) for workload_id in behind)
+        ready = 0
+        for backend in listed.workloads:
+            workload_id = self._projection.names.id_of("Workload", namespace, backend.workload)
+            ready += len(self._names.ready(workload_id, listed.unready, backend.choice))
         return name_conditions.name_condition(
             name, ready, self._names.fault(space_id, name) if obj["kind"] == "Service" else None
         )

@@ -7,8 +7,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from veil.base.types import PeerId
+from veil.model.manifest.network.replica_choices import ALL_REPLICAS, ReplicaChoice
 from veil.model.wire.objects import object_id
-from veil.model.wire.peers.services import HeldReplica, ReadyReplica, StandbyNames
+from veil.model.wire.peers.services import HeldReplica, NarrowedNames, ReadyReplica, StandbyNames
 
 
 class CommitteeView(NamedTuple):
@@ -32,20 +33,24 @@ def with_replicas(names: StandbyNames, namespace: str, replicas: Sequence[HeldRe
     for held in sorted(replicas, key=lambda held: (held.generation, held.replica, held.peer)):
         by_workload[held.object_id].append(held)
 
-    def ready(workload: str, accepts_unready: bool) -> tuple[ReadyReplica, ...]:
+    unready = set(names.unready)
+    chosen = names.chosen if isinstance(names, NarrowedNames) else ()
+    choices = {(entry.service, entry.workload): ReplicaChoice(entry.generations, entry.replica) for entry in chosen}
+
+    def ready(service: str, workload: str) -> tuple[ReadyReplica, ...]:
+        choice = choices.get((service, workload), ALL_REPLICAS)
         return tuple(
             ReadyReplica(peer=held.peer, generation=held.generation, replica=held.replica)
             for held in by_workload[object_id(namespace, workload)]
-            if held.is_ready or (accepts_unready and held.is_running)
+            if (held.is_ready or (service in unready and held.is_running)) and choice.includes(held.generation, held.replica)
         )
 
     def nodes(workload: str) -> tuple[bytes, ...]:
         return tuple(sorted({held.peer for held in by_workload[object_id(namespace, workload)]}))
 
     services = []
-    unready = set(names.unready)
     for service in names.services:
-        backends = (replace(backend, ready=ready(backend.name, service.name in unready)) for backend in service.workloads)
+        backends = (replace(backend, ready=ready(service.name, backend.name)) for backend in service.workloads)
         services.append(replace(service, workloads=tuple(backends)))
     if (policies := names.policies) is not None:
         policies = replace(

@@ -91,7 +91,7 @@ class Lender:
 
 
 class Outage(Scene):
-    async def begin(self, allowed="hello"):
+    async def begin(self, allowed="hello", selector=None):
         """The lenders get their replicas only after the home node has gone."""
         self.lab, self.city = Lender(self, "lab"), Lender(self, "city")
         self.committee = ShareHolders((self.world.identity.peer_id, self.lab.peer, self.city.peer), 2)
@@ -101,7 +101,7 @@ class Outage(Scene):
             self.world.network.set_state(mesh.peer_id, PeerState.ALIVE)
         self.lab.start()
         self.city.start()
-        self.put("Service", "tapir", {"selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]})
+        self.put("Service", "tapir", {"selector": selector or {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]})
         rule = {"from": [{"podSelector": {"matchLabels": {"app": allowed}}}]}
         self.put("NetworkPolicy", "only", {"podSelector": {}, "ingress": [rule]})
         link = CommitteeLink(self.world.mesh, lambda: self.committee, {NAMES_DEPOSIT: AsyncMock()})
@@ -147,6 +147,12 @@ async def test_names_follow_a_container_that_restarts(scene):
         city.run(1, replace(READY, ready=is_ready))
         await scene.turns(2)
         assert await lab.reaches(city) == is_ready
+
+
+async def test_a_service_of_one_replica_leads_to_no_other(scene):
+    lab, city = await scene.begin(selector={"veil.dev/replica": "1"})
+    (service,) = (service for service in lab.lookups().state.services if service.name == "tapir")
+    assert [replica.peer for replica in service.workloads[0].ready] == [city.peer]
 
 
 async def test_network_policies_hold(scene):

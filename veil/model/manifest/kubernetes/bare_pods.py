@@ -33,8 +33,8 @@ Kubernetes cluster. Without them all containers show the Pod's state, and times 
 reports no podIP. A termination message comes only from /dev/termination-log unless the Pod has once, and never from a Pod with
 a dataset. There is no hostIP, imageID or qosClass.
 
-Clients see the labels controller-uid, pod-template-hash and controller-revision-hash. Services, NetworkPolicies and fieldRef do
-not: use job-name, or a label of the template.
+A fieldRef does not see the labels controller-uid, pod-template-hash and controller-revision-hash: use job-name, or a label of
+the template.
 
 A request for the log of a Pod without a node fails with 400, where Kubernetes sends an empty log.
 

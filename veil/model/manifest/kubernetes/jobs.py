@@ -58,6 +58,12 @@ def is_job(spec: Obj) -> bool:
     return is_to_end(spec) and "parallelism" in spec and "backoffLimit" in (spec.get("template") or {})
 
 
+def uid_labels(workload: Obj) -> dict[str, str]:
+    """Returns the labels with a Job's uid, and none for other Workloads. The template's own labels override these."""
+    uid = workload["metadata"].get("uid")
+    return dict.fromkeys(("controller-uid", "batch.kubernetes.io/controller-uid"), uid) if uid and holds(workload) else {}
+
+
 def workload_of(job: Obj) -> Obj:
     """Returns the Workload that a Job stands for."""
     annotations = dig(job, ["metadata", "annotations"])

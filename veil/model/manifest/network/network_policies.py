@@ -15,6 +15,7 @@ from veil.model.kube_rules.selectors import selects
 from veil.model.manifest.network.label_index import LabelIndex, PodLabel, text_labels
 from veil.model.manifest.network.services import labels_of, ports_of, template_of
 from veil.model.manifest.network.sorted_table import SortedTable
+from veil.model.manifest.pod_labels import JOB_INDEX
 from veil.model.manifest.values.located import Path
 from veil.model.wire.codec import encode
 from veil.model.wire.network_policies import (
@@ -320,6 +321,22 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
                 yield from _broken_peer(peer, (*here, side, number))
                 if not means_own(peer.get("namespaceSelector") or {}, namespace) and not (side == "to" and _is_dns_rule(rule)):
                     yield (*here, side, number, "namespaceSelector"), _FOREIGN[side]
+
+
+def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
+    """Yields each selector of a valid NetworkPolicy that names a completion index. Released manifests may have one."""
+    selectors: list[tuple[Path, Obj | None]] = [(("spec", "podSelector"), obj["spec"].get("podSelector"))]
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        for index, rule in enumerate(obj["spec"].get(direction) or ()):
+            for number, peer in enumerate(rule.get(side) or ()):
+                selectors.append((("spec", direction, index, side, number, "podSelector"), peer.get("podSelector")))
+    for path, selector in selectors:
+        keys = [expression["key"] for expression in (selector or {}).get("matchExpressions") or ()]
+        if JOB_INDEX in (*keys, *((selector or {}).get("matchLabels") or ())):
+            yield (
+                path,
+                f"treats every pod as one without {JOB_INDEX}, because a policy is for whole workloads: select by job-name",
+            )
 
 
 _FOREIGN = {

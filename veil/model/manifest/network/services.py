@@ -1,19 +1,28 @@
 """Works out which names the Instances of a namespace find, and which workloads' ports are behind them. Pure.
 
 A workload is found by its own name if its containers list ports. So is one that has a network and lists none: it is reached at
-any port, as the databases of compose files are. A Service gives another name to all workloads whose pods have the labels that it
+any port, as the databases of compose files are. A Service gives another name to all replicas whose pods have the labels that it
 selects, as in Kubernetes. If it has the name of a workload, the Service wins. A Service without an address of its own
 (``clusterIP: None``, "headless") only provides names: programs connect to the replicas' own ports.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple, TypeVar
 
 from veil.base.types import LABEL_GENERATION, LABEL_REPLICA, LABEL_WORKLOAD, TEMPLATE_GENERATION, Obj, public_name
 from veil.model.manifest.ending import ends
 from veil.model.manifest.kubernetes.deployments import deployment_of
+from veil.model.manifest.kubernetes.jobs import uid_labels
 from veil.model.manifest.kubernetes.pods import POD_RULES, is_bare
-from veil.model.manifest.network.label_index import LabelIndex, text_labels
+from veil.model.manifest.network.label_index import LabelIndex, PodLabel, text_labels
+from veil.model.manifest.network.replica_choices import (
+    ALL_REPLICAS,
+    LabelsByGeneration,
+    ReplicaChoice,
+    choice_of,
+    indexed,
+    numbered_labels,
+)
 from veil.model.manifest.pod_labels import JOB_NAME
 from veil.model.manifest.sidecars import lasting
 from veil.model.wire.names import is_label
@@ -37,6 +46,7 @@ class WorkloadPorts(NamedTuple):
     """True if the name stands for each of its pods, as a headless Service does in Kubernetes."""
     hostname: str | None = None
     """What its pods are called below that Service; None where they go by their numbers."""
+    choice: ReplicaChoice = ALL_REPLICAS
 
 
 class PortCalled(NamedTuple):
@@ -62,13 +72,23 @@ class Listed(NamedTuple):
     """A Service selects these workloads, also those without its ports."""
 
 
-class NameTable:
-    """Holds the ``names`` of one namespace. A change costs as much as the names that it concerns."""
+def _of_any_generation(workload: Obj) -> LabelsByGeneration:
+    return {0: labels_of(workload)}
 
-    def __init__(self) -> None:
+
+class NameTable:
+    """Holds the ``names`` of one namespace. A change costs as much as the names that it concerns.
+
+    Without ``labels_by_generation``, all pods of a workload count as pods of its newest template.
+    """
+
+    def __init__(self, labels_by_generation: Callable[[Obj], LabelsByGeneration] = _of_any_generation) -> None:
         self.names: dict[str, Listed] = {}
         self.workloads: dict[str, Obj] = {}
         self.services: dict[str, Obj] = {}
+        self.labels: dict[str, LabelsByGeneration] = {}
+        """Has the labels of the indexed workloads' pods."""
+        self._labels_by_generation = labels_by_generation
         self._workloads_by_label = LabelIndex()
         """Indexes the workloads by their pods' labels."""
         self._unindexed: set[str] = set()
@@ -80,23 +100,39 @@ class NameTable:
         """Accepts changed objects by name, with None for deleted ones. Returns the names that may have changed."""
         for name, service in services.items():
             _put(self.services, name, service)
-            selector = text_labels(((service or {}).get("spec") or {}).get("selector") or {})
+            selector = map(indexed, text_labels(((service or {}).get("spec") or {}).get("selector") or {}))
             self._services_by_label.put(name, sorted(selector, key=lambda label: len(self._services_by_label.of(label)))[:1])
         for name, workload in workloads.items():
             _put(self.workloads, name, None if template_of(workload or {}).get("hostNetwork") else workload)
         self._unindexed.update(workloads)
         concerned = {*workloads, *services}
         for name in [*self._unindexed] if self.services else [name for name in workloads if name not in self.workloads]:
-            labels = text_labels(labels_of(self.workloads[name])) if name in self.workloads else []
+            labels = self._read_labels(name)
             concerned.update(*map(self._services_by_label.of, (*self._workloads_by_label.put(name, labels), *labels)))
             self._unindexed.remove(name)
         for name in concerned:
             _put(self.names, name, self._listed(name))
         return concerned
 
+    def _read_labels(self, name: str) -> list[PodLabel]:
+        """Notes the labels of a workload's pods, and returns its entries of the index."""
+        if (workload := self.workloads.get(name)) is None:
+            self.labels.pop(name, None)
+            return []
+        self.labels[name] = self._labels_by_generation(workload)
+        parts = (*self.labels[name].values(), numbered_labels(workload, 0))
+        return [indexed(label) for labels in parts for label in text_labels(labels)]
+
+    def _selected(self, selector: Obj) -> dict[str, ReplicaChoice]:
+        """Returns the workloads that have selected replicas, in the order of their names."""
+        having = sorted((self._workloads_by_label.of(indexed(label)) for label in text_labels(selector)), key=len)
+        candidates = sorted(set.intersection(*having)) if having else []
+        choices = {name: choice_of(selector, self.workloads[name], self.labels[name]) for name in candidates}
+        return {name: choice for name, choice in choices.items() if choice is not None}
+
     def _listed(self, name: str) -> Listed | None:
         if (service := self.services.get(name)) is not None:
-            entry = _service_entry(service, self.workloads, self._workloads_by_label)
+            entry = _service_entry(service, self.workloads, self._selected((service.get("spec") or {}).get("selector") or {}))
             if entry.ports or entry.udp_ports or not (service.get("spec") or {}).get("ports"):
                 return entry
         workload = self.workloads.get(name)
@@ -110,9 +146,13 @@ def _put(table: dict[K, V], key: K, value: V | None) -> None:
         table[key] = value
 
 
-def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
+def listed(
+    workloads: Iterable[Obj],
+    services: Iterable[Obj],
+    labels_by_generation: Callable[[Obj], LabelsByGeneration] = _of_any_generation,
+) -> list[Listed]:
     """Returns all names of one namespace, in their order."""
-    table = NameTable()
+    table = NameTable(labels_by_generation)
     table.update(*({str(obj["metadata"]["name"]): obj for obj in objects} for objects in (workloads, services)))
     return [table.names[name] for name in sorted(table.names)]
 
@@ -151,12 +191,9 @@ def _named_ports(workload: Obj) -> tuple[PortCalled, ...]:
     )
 
 
-def _service_entry(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) -> Listed:
+def _service_entry(service: Obj, workloads: Mapping[str, Obj], selected: Mapping[str, ReplicaChoice]) -> Listed:
     spec = service.get("spec") or {}
-    selector = spec.get("selector") or {}
     service_ports = spec.get("ports") or ()
-    matches_by_label = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
-    selected = sorted(set.intersection(*matches_by_label)) if matches_by_label else []
     named_ports = [
         PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in service_ports if port.get("name")
     ]
@@ -169,9 +206,9 @@ def _service_entry(service: Obj, workloads: Mapping[str, Obj], having: LabelInde
         names = {named.name for named in named_ports}
         named_ports += sorted({named for name in selected for named in _named_ports(workloads[name]) if named.name not in names})
     targets = []
-    for name in selected:
+    for name, choice in selected.items():
         tcp, udp = (tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)
-        targets.append(WorkloadPorts(name, tcp, udp))
+        targets.append(WorkloadPorts(name, tcp, udp, choice=choice))
     if spec.get("clusterIP") == "None":
         targets = [_headless(ports, workloads[ports.workload], service["metadata"]["name"]) for ports in targets]
     return Listed(
@@ -218,7 +255,7 @@ def labels_of(workload: Obj) -> Mapping[str, str]:
     if is_bare(workload.get("spec") or {}):  # `kubectl expose pod` selects by all of a Pod's labels
         generation = (workload["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION, "1")
         fixed |= {LABEL_GENERATION: generation, LABEL_REPLICA: "0"}
-    return {**(workload["metadata"].get("labels") or {}), **template_labels, **fixed}
+    return {**uid_labels(workload), **(workload["metadata"].get("labels") or {}), **template_labels, **fixed}
 
 
 def _own_ports(workload: Obj, protocol: str) -> tuple[int, ...]:

@@ -504,6 +504,8 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
     if obj["kind"] == ingresses.KIND:
         yield from ingresses.remarks(obj)
         yield from http_routes.remarks(obj) if http_routes.holds(obj) else ()
+    if obj["kind"] == "NetworkPolicy":
+        yield from network_policies.remarks(obj)
     yield from own_names.remarks(obj)
     yield from _without_network(obj)
     yield from _revealing_policy(obj)

@@ -176,6 +176,21 @@ class StandbyNames(Message, frozen=True, tag="veil/standby-names.1"):
     policies: NamespacePolicies | None
 
 
+class ChosenReplicas(Message, frozen=True, tag="veil/chosen-replicas.1"):
+    """Says to which replicas of a workload a service leads. None stands for any."""
+
+    service: Label
+    workload: Label
+    generations: Annotated[tuple[UInt, ...], Meta(max_length=REPLICAS_MAX)] | None
+    replica: Index | None
+
+
+class NarrowedNames(StandbyNames, frozen=True, tag="veil/narrowed-names.1"):
+    """Takes the place of StandbyNames if a service selects single replicas. A node of 0.9.0 keeps what it heard last."""
+
+    chosen: Annotated[tuple[ChosenReplicas, ...], Meta(max_length=HELD_MAX)]
+
+
 class NamesDeposit(Message, frozen=True, tag="veil/names-deposit.1"):
     """A home node gives a committee member the encrypted StandbyNames, and one numbered share of their key."""
 
