@@ -20,7 +20,7 @@ from veil.client.connections import ALIVE_PATH, LIFE_TIMES
 from veil.client.connectors import CONNECT_TIMEOUT_S, connector
 from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
-from veil.client.requests import Call
+from veil.client.requests import USER_AGENT, Call
 from veil.errors import NotFound, VeilError
 
 
@@ -147,7 +147,11 @@ class ApiClient:
             await response.read()
 
     def _request(self, call: Call, timeout: aiohttp.ClientTimeout, *middlewares: aiohttp.ClientMiddlewareType) -> Any:
-        headers = {"Accept": call.accept, "Content-Type": call.content_type} | self._config.authorization
+        headers = {
+            "Accept": call.accept,
+            "Content-Type": call.content_type,
+            "User-Agent": USER_AGENT,
+        } | self._config.authorization
         base = "http://localhost" if self._config.socket else self._config.server
         body = None if call.body is None else io.BytesIO(call.body)
         return self._open().request(

@@ -20,7 +20,7 @@ from veil.client.answers import Change, change_of, error_of, warning_of
 from veil.client.connections import ALIVE_PATH, ENDED, TlsConnection, UnixConnection, life_of
 from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
-from veil.client.requests import Call
+from veil.client.requests import USER_AGENT, Call
 from veil.errors import ConfigInvalid, Conflict, DeadlineExceeded, NodeUnavailable, NotFound, Unanswered, Untrusted
 
 REQUEST_TIMEOUT_S = 30.0
@@ -177,7 +177,7 @@ class BlockingClient:
         return response.status, response.read()
 
     def _request(self, connection: http.client.HTTPConnection, call: Call) -> None:
-        headers = {"Accept": call.accept, "User-Agent": "veil"}
+        headers = {"Accept": call.accept, "User-Agent": USER_AGENT}
         if call.body is not None:
             headers["Content-Type"] = call.content_type
         headers |= self._config.authorization

@@ -23,6 +23,8 @@ JSON_PATCH = "application/json-patch+json"
 APPLY = "application/apply-patch+yaml"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
 
+USER_AGENT = "veil"
+
 LENDING_PATH = f"{NODES.prefix}/lending"
 
 PERMITTED = "permitted"

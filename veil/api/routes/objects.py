@@ -13,6 +13,7 @@ from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.kinds import BARE_POD, POD, Column, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER, DRAIN
 from veil.api.kubernetes.held_pods import HeldPods
+from veil.api.kubernetes.own_keys import without_own_keys
 from veil.api.kubernetes.tables import table
 from veil.api.kubernetes.views import identity_of, served
 from veil.api.orphans import asks_to_orphan
@@ -29,7 +30,7 @@ from veil.base.types import Obj, metadata_of
 from veil.base.write_steps import note_step
 from veil.client.answers import warning_header
 from veil.client.kinds import PODS
-from veil.client.requests import APPLY
+from veil.client.requests import APPLY, USER_AGENT
 from veil.errors import InvalidInput, NotSeenYet
 from veil.model.manifest.kubernetes.bare_pods import workload_name
 from veil.model.manifest.kubernetes.once import is_once
@@ -124,6 +125,7 @@ class ObjectRoutes:
                 query.get("fieldSelector", ""), command, items, query.get("labelSelector", "")
             )
         items, metadata = page_of(items, query, version)
+        items = [_for_client(request, item) for item in items]
         if _wants_table(request):
             return reply(self._table(request, target.kind, items, metadata))
         resource = target.kind.resource
@@ -204,6 +206,7 @@ class ObjectRoutes:
         return response
 
     def _rendered(self, request: web.Request, kind: Kind, obj: Obj) -> Obj:
+        obj = _for_client(request, obj)
         if not _wants_table(request):
             return obj
         return self._table(request, kind, [obj], {"resourceVersion": obj["metadata"].get("resourceVersion", "")})
@@ -229,6 +232,11 @@ def _name(body: Obj) -> str:
     """Returns the name in a new object, for errors about it."""
     metadata = body.get("metadata")
     return str(metadata.get("name", "")) if isinstance(metadata, dict) else ""
+
+
+def _for_client(request: web.Request, obj: Obj) -> Obj:
+    """Only Veil's own clients get the node's keys in Kubernetes' kinds: programs read them in `veil get -o json`."""
+    return obj if request.headers.get("User-Agent") == USER_AGENT else without_own_keys(obj)
 
 
 def _wants_table(request: web.Request) -> bool:
