@@ -215,7 +215,10 @@ async def test_logs_of_an_instance_and_of_all_replicas(veil: Veil, served: FakeN
     assert "no instance or workload nope" in (await veil("logs", "nope")).err
 
 
-async def test_who_may_not_read_logs_is_told_who_gives_the_right(veil: Veil, served: FakeNode, hello: Path) -> None:
+async def test_who_may_not_read_logs_is_told_who_gives_the_right(
+    veil: Veil, served: FakeNode, hello: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("veil.cli.instances.starting.START_WAIT_S", 0)
     await veil("apply", "-f", str(hello))
     assert "has no instance yet" in (await veil("logs", "wl/hello")).err
     workload = served.store.get("Workload", "default", "hello")
@@ -326,7 +329,8 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
 
 
 @pytest.mark.parametrize("verb", ["logs", "rollout history", "rollout restart", "scale --replicas 2"])
-async def test_a_deployment_is_its_workload(served: FakeNode, veil: Veil, verb: str) -> None:
+async def test_a_deployment_is_its_workload(served: FakeNode, veil: Veil, verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.cli.instances.starting.START_WAIT_S", 0)
     served.store.put(a_workload())
     assert await veil(*verb.split(), "deployment/hello") == await veil(*verb.split(), "workload/hello")
 

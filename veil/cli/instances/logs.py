@@ -2,6 +2,7 @@
 
 import sys
 import threading
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,10 +13,11 @@ from veil.cli.instance_names import instance_called
 from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration, selector_option
 from veil.client.command_line.examples import examples
 from veil.client.command_line.output import print_error
-from veil.errors import VeilError
+from veil.errors import NotFound, VeilError
 from veil.model.manifest.values.conditions import conditions_of
 
 if TYPE_CHECKING:
+    from veil.base.types import Obj
     from veil.client.blocking import BlockingClient
 
 
@@ -71,9 +73,12 @@ def logs(
     files of 10 MiB for this run and five for --previous, until the Instance is removed. Of a flood it keeps the last 20 MiB each
     half second.
 
+    The command waits up to two minutes for an instance that is just starting, and says so on standard error.
+
     On a member that is a Kubernetes cluster, standard output and standard error are one stream, and a log ends with its pod, so
     a move loses it.
     """
+    from veil.cli.instances.starting import after_start
     from veil.errors import ConfigInvalid
 
     if bool(target) == bool(selector):
@@ -83,13 +88,17 @@ def logs(
     where = connection.namespace(namespace)
     since_s = max(1, round(parse_duration(since))) if since else None
     with connection.client() as client:
-        names = _instances(client, target, where) if target else _selected(client, selector, where)
+        find = partial(_instances, client, target, where) if target else partial(_selected, client, selector, where)
+        instances = find() if results or previous else after_start(target or selector, find, container)
+        if not (names := [instance["metadata"]["name"] for instance in instances]):
+            raise _without_instance(str(target).rpartition("/")[2])
         if results:
             _fetch_all(client, names, where, results)
             return
     printer = _Printer(
         connection,
         where,
+        awaits_each=follow and not previous and len(names) > 1,
         container=container,
         follow=follow,
         tail_lines=tail,
@@ -132,11 +141,12 @@ def _fetch_all(client: "BlockingClient", names: list[str], where: str, folder: P
         raise errors[-1]
 
 
-def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
-    """Returns the instances that ``target`` means. Raises NotFound, Forbidden."""
+def _instances(client: "BlockingClient", target: str, where: str) -> "list[Obj]":
+    """Returns the instances that ``target`` means; none for a workload that is about to get some. Raises NotFound, Forbidden."""
     from veil.client.command_line.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS, find
-    from veil.errors import ConfigInvalid, Forbidden, NotFound
+    from veil.errors import ConfigInvalid, Forbidden
+    from veil.model.rollout.instance import desired_of
 
     kind, slash, name = target.rpartition("/")
     resource = find(kind) if slash else INSTANCES
@@ -145,12 +155,12 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
     if resource not in (INSTANCES, WORKLOADS, PODS):
         raise ConfigInvalid(f"{resource.plural} have no logs", hint="`veil logs INSTANCE` or `veil logs workload/NAME`")
     if resource != WORKLOADS and (instance := instance_called(client, name, where)):
-        return [instance["metadata"]["name"]]
+        return [instance]
     if slash and resource == INSTANCES:  # a single Pod is a workload
         raise ObjectMissing(client, name, where, INSTANCES)
-    instances = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
+    instances: list[Obj] = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
     if instances:
-        return [item["metadata"]["name"] for item in instances]
+        return instances
     workload = client.find(WORKLOADS, name, where)
     if workload is None:
         raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
@@ -159,25 +169,41 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
             f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",
             hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view --dir NODE_DIR`",
         )
-    raise NotFound(f"the workload {name} has no instance yet", hint=f"`veil describe wl/{name}` shows why")
+    desired = desired_of(workload)
+    if not desired.replicas or desired.is_over or desired.paused:
+        raise _without_instance(name)
+    return []
 
 
-def _selected(client: "BlockingClient", selector: str, where: str) -> list[str]:
-    """Returns the names of the instances that match ``selector``. Raises NotFound."""
-    from veil.client.kinds import INSTANCES
-    from veil.errors import NotFound
+def _without_instance(name: str) -> NotFound:
+    return NotFound(f"the workload {name} has no instance yet", hint=f"`veil describe wl/{name}` shows why")
 
-    if names := [item["metadata"]["name"] for item in client.list(INSTANCES, where, labels=selector)["items"]]:
-        return names
+
+def _selected(client: "BlockingClient", selector: str, where: str) -> "list[Obj]":
+    """Returns the instances that match ``selector``, or else those whose pods do: pods have more labels. Raises NotFound."""
+    from veil.client.kinds import INSTANCES, PODS
+
+    instances: list[Obj] = client.list(INSTANCES, where, labels=selector)["items"]
+    if not instances:
+        pods = {_replica_of(pod) for pod in client.list(PODS, where, labels=selector)["items"]}
+        instances = [instance for instance in client.list(INSTANCES, where)["items"] if _replica_of(instance) in pods]
+    if instances:
+        return instances
     raise NotFound(f"no instance in namespace {where} has {selector}", hint="`veil get instances` lists them")
+
+
+def _replica_of(obj: "Obj") -> tuple[str | None, ...]:
+    labels = obj["metadata"].get("labels") or {}
+    return tuple(labels.get(f"veil.dev/{name}") for name in ("workload", "generation", "replica"))
 
 
 class _Printer:
     """Prints logs, whole lines at a time, so that those of several instances do not mix."""
 
-    def __init__(self, connection: NodeConnection, where: str, **options: Any) -> None:
+    def __init__(self, connection: NodeConnection, where: str, *, awaits_each: bool, **options: Any) -> None:
         self._connection = connection
         self._where = where
+        self._awaits_each = awaits_each
         self._options = options
         self._lock = threading.Lock()
         self.errors: list[VeilError] = []
@@ -190,11 +216,14 @@ class _Printer:
             self.errors.append(error)
 
     def print(self, name: str, label: str) -> None:
+        from veil.cli.instances.starting import after_start
         from veil.client.kinds import INSTANCES
 
         prefix = click.style(f"[{label}] ", fg="cyan").encode() if label and sys.stdout.isatty() else f"[{label}] ".encode()
         partial_line = b""
         with self._connection.client() as client:
+            if self._awaits_each:
+                after_start(name, lambda: [client.get(INSTANCES, name, self._where)], self._options["container"])
             for piece in client.logs(INSTANCES, name, self._where, **self._options):
                 if not label:
                     self._write(piece)
