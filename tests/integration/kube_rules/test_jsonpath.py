@@ -1,4 +1,4 @@
-"""Generated JSONPath templates print what kubectl prints."""
+"""Generated JSONPath templates print what kubectl prints, and fail where it fails."""
 
 from random import Random
 from typing import Any
@@ -8,13 +8,14 @@ import pytest
 from tests.integration.kube_rules.local_kubectl import ROUNDS, needs_kubectl, patch_locally
 from tests.seeds import SEED
 from veil.base.types import Obj
+from veil.errors import InvalidInput
 from veil.model.kube_rules.jsonpath import rendered
 
 pytestmark = needs_kubectl
 
 TEMPLATES = 150
 ITEMS = 4
-"""All lists have this length: kubectl refuses an index beyond the end, where Veil prints nothing."""
+"""All generated lists have this length, so that each index fits: one error would end kubectl's run of all templates."""
 
 WORDS = ("web", "db", "a b", "<é&>", "x=y", "")
 FIELDS = (".name", "['name']", ".size", ".on", ".share", ".none", ".missing", ".labels", r".labels.app\.io/x", ".labels.a-b")
@@ -80,3 +81,22 @@ def test_a_walk_through_maps_finds_what_kubectl_finds(number: int) -> None:
     templates = [f"{{.spec.parts{some_subscript(chance)}{chance.choice(walks)}}}" for _ in range(TEMPLATES)]
     for template, ours, theirs in printed(chance, templates):
         assert sorted(ours.split(" ")) == sorted(theirs.split(" ")), template
+
+
+ODD = {"three": [1, 2, 3], "empty": [], "null": None, "text": "x", "map": {"a": 1}, "lists": [[1], []]}
+ODD |= {"items": [{"size": 1, "name": "x", "on": True, "null": None, "map": {}, "list": [1]}]}
+MISFITS = """three[3] three[-4] three[0,5] three[0:4] three[3:] three[4:] three[5:5] three[2:1] three[-5:] three[:-3] three[:-4]
+three[::0] three[ empty[0] empty[-1] empty[*] empty[1:] null[0] missing[0] text[0] text[*] text.a map[0] map[:] lists[*][0]
+text[?(@.a)] null[?(@.a)] items[?(@.size=='1')] items[?(@.name!=1)] items[?(@.on<true)] items[?(@.on=='true')]
+items[?(@.null=='x')] items[?(@.map=='x')] items[?(@.list[5]==1)] items[?(@.missing==1)]"""
+
+
+@pytest.mark.parametrize("path", MISFITS.split())
+def test_a_path_fails_where_it_fails_in_kubectl(path: str) -> None:
+    obj = {"apiVersion": "example.org/v1", "kind": "Thing", "metadata": {"name": "a"}, "spec": ODD}
+    kubectl = patch_locally([obj], "merge", {}, template := f"{{.spec.{path}}}")
+    if kubectl.returncode:
+        with pytest.raises(InvalidInput):
+            rendered(template, obj)
+    else:
+        assert rendered(template, obj) == kubectl.stdout

@@ -116,7 +116,7 @@ class ObjectQuery(NamedTuple):
             return items
 
         def sort_key(item: Any) -> tuple[bool, bool, Any]:
-            values = jsonpath.values(self.sort_by.strip("{}"), of(item))
+            values = jsonpath.existing(self.sort_by.strip("{}"), of(item))
             value = values[0] if values else ""
             return bool(values), isinstance(value, str), value if isinstance(value, (str, int, float)) else str(value)
 

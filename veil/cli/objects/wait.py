@@ -9,7 +9,7 @@ from veil.cli.completion_words import objects
 from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, parse_duration
 from veil.client.command_line.examples import examples
 from veil.client.command_line.output import progress
-from veil.model.kube_rules.jsonpath import rendered
+from veil.model.kube_rules.jsonpath import PathMisfit, rendered
 from veil.model.manifest.values.conditions import StatusCondition, conditions_of
 
 if TYPE_CHECKING:
@@ -96,15 +96,23 @@ def _await_value(
             if change.type != "DELETED" and _has(last, template, value):
                 return
     except DeadlineExceeded as error:
-        actual = rendered(template, last)
+        actual = _present_text(template, last)
         raise DeadlineExceeded(
             f"{resource.kind} {name}: {template} is {actual or 'not there'}",
             hint=f"`veil describe {resource.kind.lower()}/{name}`",
         ) from error
 
 
+def _present_text(template: str, obj: dict[str, Any]) -> str:
+    """Returns nothing for a path that does not fit yet, as one into a list that has to grow."""
+    try:
+        return rendered(template, obj)
+    except PathMisfit:
+        return ""
+
+
 def _has(obj: dict[str, Any], template: str, value: str | None) -> bool:
-    actual = rendered(template, obj)
+    actual = _present_text(template, obj)
     return bool(actual) if value is None else actual == value
 
 

@@ -1,8 +1,8 @@
 """Renders kubectl's templates of JSONPath: ``{range .items[*]}{.metadata.name}{"\\n"}{end}``.
 
-Paths may have names, quoted names, numbers, slices, lists of these, ``*``, ``..`` and filters. Unlike in kubectl, an index beyond
-the end and a comparison of two types find nothing instead of failing, a quoted name may have dots, ``$`` in a range is the root,
-and a float has Python's spelling.
+Paths may have names, quoted names, numbers, slices, lists of these, ``*``, ``..`` and filters. Unlike in kubectl, ``[*]`` and
+filters also go through maps, whole numbers compare with fractions, a word in a filter needs no quotes, a quoted name may have
+dots, ``$`` in a range is the root, and a float has Python's spelling.
 https://kubernetes.io/docs/reference/kubectl/jsonpath/
 """
 
@@ -38,6 +38,10 @@ _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
 Step = re.Match[str]
 
 
+class PathMisfit(InvalidInput):
+    """A valid path does not fit a value: an index is out of range, or a step needs another type. A missing field is no error."""
+
+
 def rendered(template: str, value: Any) -> str:
     """Returns ``value`` as ``template`` says; a path alone needs no braces. Raises InvalidInput."""
     if "{" not in template:
@@ -59,6 +63,14 @@ def values(path: str, value: Any) -> list[Any]:
         else:
             matches = [below for above in matches for below in _below(step, above)]
     return matches
+
+
+def existing(path: str, value: Any) -> list[Any]:
+    """Returns what :func:`values` does, and nothing for a path that does not fit."""
+    try:
+        return values(path, value)
+    except PathMisfit:
+        return []
 
 
 def _parts(template: str) -> list[tuple[str, str]]:
@@ -116,6 +128,8 @@ def _steps(path: str) -> Iterator[Step]:
 
 def _below(step: Step, value: Any) -> list[Any]:
     if step["left"] is not None:
+        if not isinstance(value, list | dict):
+            raise PathMisfit(f"{step[0]}: only a list can be filtered")
         return [item for item in _items(value) if _matches(step, item)]
     if step["name"] == "*":
         return _items(value)
@@ -128,23 +142,30 @@ def _member(text: str, value: Any) -> list[Any]:
     """Returns what one name, index or slice in brackets leads to."""
     if text[0] in "\"'":
         return _select_field(value, _unquoted(text))
-    if text == "*":
+    if value is None or (text == "*" and isinstance(value, list | dict)):
         return _items(value)
     if not isinstance(value, list):
-        return []
-    if ":" in text:
-        return value[slice(*(int(number) if number else None for number in text.split(":")))]
-    return [value[int(text)]] if -len(value) <= int(text) < len(value) else []
+        raise PathMisfit(f"[{text}]: only a list has indexes")
+    if ":" not in text:
+        if not -len(value) <= int(text) < len(value):
+            raise PathMisfit(f"array index out of bounds: index {text}, length {len(value)}")
+        return [value[int(text)]]
+    first, last, step = f"{text}:".split(":")[:3]
+    start, end = (bound + len(value) if bound < 0 else bound for bound in (int(first or 0), int(last or len(value))))
+    if start != end and not 0 <= start < end <= len(value):
+        raise PathMisfit(f"array index out of bounds: slice {text}, length {len(value)}")
+    return value[start : end : int(step or 1)]
 
 
 def _matches(step: Step, item: Any) -> bool:
-    left = values(step["left"], item)
-    if step["how"] is None or not left:
-        return bool(left)
-    try:
-        return any(_COMPARISONS[step["how"]](left[0], right) for right in _operand(step["right"], item)[:1])
-    except TypeError:
+    if step["how"] is None:
+        return bool(existing(step["left"], item))
+    if not (left := values(step["left"], item)) or not (right := _operand(step["right"], item)):
         return False
+    types = {type(left[0]), type(right[0])}
+    if not (types <= {int, float} or types == {str} or (types == {bool} and step["how"] in ("==", "!="))):
+        raise PathMisfit(f"{step[0]}: incompatible types for comparison")
+    return _COMPARISONS[step["how"]](left[0], right[0])
 
 
 def _operand(text: str, item: Any) -> list[Any]:
