@@ -70,7 +70,7 @@ test-closed-sites-kubernetes: setup .setup/kubernetes .setup/clients .setup/enfo
 test-inside: setup .setup/kubernetes ## what a program sees of its Pod, and what happens next, on Veil and on a real Kubernetes; it writes the page of differences (ten minutes; SEED= other texts; root)
 	@$(BIN)/python -m bench.inside --seed "$${SEED:-1}"
 
-test-rules: setup .setup/kubernetes ## generated patches, applies, selectors, quantities, durations and JSONPath give what kubectl and a real API server give (three minutes; SEED= replays; root)
+test-rules: setup .setup/kubernetes ## generated patches, applies, selectors, quantities, durations, JSONPath, read-backs and tables give what kubectl and a real API server give (three minutes; SEED= replays; root)
 	@$(FRESH) PATH="$(CURDIR)/.setup/kubernetes/bin:$$PATH" ROUNDS=$${ROUNDS:-10} $(PYTEST) tests/integration/kube_rules tests/kube_rules
 
 PAIR := .setup/kubernetes .setup/clients image

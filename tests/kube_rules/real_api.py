@@ -26,9 +26,11 @@ class RealApi:
         context.load_cert_chain(cluster.directory / "admin.crt", cluster.directory / "admin.key")
         self._connection = http.client.HTTPSConnection(cluster.control.wire.address, 6443, context=context, timeout=120)
 
-    def ask(self, method: str, path: str, body: object = None, *, form: str = "application/json", **query: str) -> Answer:
+    def ask(
+        self, method: str, path: str, body: object = None, *, form: str = "application/json", accept: str = "*/*", **query: str
+    ) -> Answer:
         text = None if body is None else json.dumps(body)
-        self._connection.request(method, f"{path}?{urlencode(query)}", text, {"Content-Type": form})
+        self._connection.request(method, f"{path}?{urlencode(query)}", text, {"Content-Type": form, "Accept": accept})
         response = self._connection.getresponse()
         is_json = "json" in response.getheader("Content-Type", "")
         answer = Answer(response.status < 300, json.load(response) if is_json else {"message": response.read().decode()})

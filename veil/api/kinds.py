@@ -20,8 +20,9 @@ class Column:
     (``?/b`` where a status lacks a), ``took:a,b`` the time from a to b or to now, ``count:path`` a length, ``short:path`` the
     first and last characters of an identifier, ``commit:path`` the first ones of a commit's, ``values:path`` what a map has
     without its keys, ``ports:path`` and ``addresses:path`` those of a Service, ``subsets:path`` and ``endpoints:path`` what is
-    behind it, ``hosts:path`` those of an Ingress, ``reference:path`` and ``targets:path`` those of an autoscaler.
-    Priority 1 is shown with ``-o wide`` only.
+    behind it, ``hosts:path`` those of an Ingress, ``reference:path`` and ``targets:path`` those of an autoscaler,
+    ``selector:path`` labels or a label selector, ``names:path`` and ``images:path`` those of containers. The other forms are for
+    one column each. ``missing`` stands for a value that is not there. Priority 1 is shown with ``-o wide`` only.
     """
 
     name: str
@@ -29,6 +30,7 @@ class Column:
     type: str = "string"
     priority: int = 0
     description: str = ""
+    missing: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,6 +82,18 @@ class Kind:
 
 _AGE = Column("Age", "metadata.creationTimestamp", "date", description="time since this node first saw the object")
 
+_CREATED = Column("Created At", "metadata.creationTimestamp")
+
+
+def _template_columns(spec: str = "spec") -> tuple[Column, Column, Column]:
+    """Returns the wide columns of a kind that has a template of pods and a selector below ``spec``."""
+    return (
+        Column("Containers", f"names:{spec}.template.spec.containers", priority=1),
+        Column("Images", f"images:{spec}.template.spec.containers", priority=1),
+        Column("Selector", f"selector:{spec}.selector", priority=1),
+    )
+
+
 WORKLOAD = Kind(
     resource=names.WORKLOADS,
     stored="Workload",
@@ -109,6 +123,7 @@ DEPLOYMENT = Kind(
         Column("Up-to-date", "status.updatedReplicas", "integer", description="replicas of the newest template"),
         Column("Available", "status.availableReplicas", "integer", description="replicas that serve"),
         _AGE,
+        *_template_columns(),
     ),
     categories=(),
 )
@@ -125,6 +140,7 @@ JOB = Kind(
             "Duration", "took:status.startTime,status.completionTime", description="time from its start to its end, or until now"
         ),
         _AGE,
+        *_template_columns(),
     ),
     categories=(),
 )
@@ -151,6 +167,7 @@ STATEFULSET = Kind(
             "Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas, out of those wanted"
         ),
         _AGE,
+        *_template_columns()[:2],
     ),
     categories=(),
 )
@@ -164,21 +181,27 @@ DAEMONSET = Kind(
         Column("Ready", "status.numberReady", "integer"),
         Column("Up-to-date", "status.updatedNumberScheduled", "integer", description="replicas of the newest template"),
         Column("Available", "status.numberAvailable", "integer"),
+        Column("Node Selector", "selector:spec.template.spec.nodeSelector"),
         _AGE,
+        *_template_columns(),
     ),
     categories=(),
 )
 _CRONJOB_COLUMNS = (
     Column("Schedule", "spec.schedule", description="when a run is due"),
-    Column("TimeZone", "spec.timeZone", description="the schedule's time zone; UTC if none is set"),
-    Column("Suspend", "spec.suspend", "boolean", description="whether new runs are suspended"),
+    Column("Timezone", "spec.timeZone", description="the schedule's time zone; UTC if none is set", missing="<none>"),
+    Column("Suspend", "flag:spec.suspend", description="whether new runs are suspended"),
     Column("Active", "count:status.active", "integer", description="runs that have not ended"),
-    Column("Last Schedule", "status.lastScheduleTime", "date", description="time since the last run was due"),
+    Column("Last Schedule", "status.lastScheduleTime", "date", description="time since the last run was due", missing="<none>"),
     _AGE,
 )
 CRONJOB = Kind(resource=names.CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS)
 BATCH_CRONJOB = Kind(
-    resource=names.BATCH_CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS, categories=("all",)
+    resource=names.BATCH_CRONJOBS,
+    stored="CronJob",
+    anchored=True,
+    columns=(*_CRONJOB_COLUMNS, *_template_columns("spec.jobTemplate.spec")),
+    categories=("all",),
 )
 REPLICASET = Kind(
     resource=names.REPLICASETS,
@@ -188,8 +211,9 @@ REPLICASET = Kind(
         Column("Desired", "spec.replicas", "integer", description="pods that should have this template"),
         Column("Current", "status.replicas", "integer", description="pods that have it"),
         Column("Ready", "status.readyReplicas", "integer"),
-        Column("Revision", "status.veilRevision", "integer", description="the generation that introduced it"),
         _AGE,
+        *_template_columns(),
+        Column("Revision", "status.veilRevision", "integer", 1, "the generation that introduced it"),
     ),
     categories=(),
 )
@@ -209,7 +233,21 @@ _CLAIM_COLUMNS = (
 )
 CLAIM = Kind(resource=names.CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_CLAIM_COLUMNS)
 CORE_CLAIM = Kind(
-    resource=names.CORE_CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_CLAIM_COLUMNS, categories=()
+    resource=names.CORE_CLAIMS,
+    stored="PersistentVolumeClaim",
+    anchored=True,
+    columns=(
+        _CLAIM_COLUMNS[0],
+        Column("Volume", "spec.volumeName"),
+        Column("Capacity", "status.capacity.storage"),
+        Column("Access Modes", "modes:status.accessModes"),
+        Column("StorageClass", "spec.storageClassName"),
+        Column("VolumeAttributesClass", "spec.volumeAttributesClassName", missing="<unset>"),
+        _AGE,
+        Column("VolumeMode", "spec.volumeMode", priority=1, missing="Filesystem"),
+        replace(_CLAIM_COLUMNS[1], priority=1),
+    ),
+    categories=(),
 )
 GITSOURCE = Kind(
     resource=names.GITSOURCES,
@@ -238,7 +276,7 @@ CORE_CONFIGMAP = Kind(
     resource=names.CORE_CONFIGMAPS,
     stored="ConfigMap",
     anchored=True,
-    columns=(Column("Data", "count:data", "integer"), _AGE),
+    columns=(Column("Data", "count:data,binaryData", "integer"), _AGE),
     categories=(),
 )
 SECRET = Kind(
@@ -271,9 +309,15 @@ CORE_SERVICE = Kind(
     columns=(
         Column("Type", "spec.type"),
         Column("Cluster-IP", "spec.clusterIP", description="the address at which instances reach it, each on its own node"),
-        Column("External-IP", "addresses:status.loadBalancer.ingress", description="where clients from outside reach it"),
+        Column(
+            "External-IP",
+            "addresses:status.loadBalancer.ingress",
+            description="where clients from outside reach it",
+            missing="<none>",
+        ),
         Column("Port(s)", "ports:spec.ports", description="its ports; after a colon, the port on home nodes"),
         _AGE,
+        Column("Selector", "selector:spec.selector", priority=1),
     ),
     categories=("all",),
 )
@@ -315,9 +359,12 @@ NETWORKING_INGRESS = Kind(
     stored="Ingress",
     anchored=True,
     columns=(
-        Column("Class", "spec.ingressClassName"),
+        Column("Class", "spec.ingressClassName", missing="<none>"),
+        INGRESS.columns[0],
         Column("Address", "addresses:status.loadBalancer.ingress", description="where this node is reached"),
-        *INGRESS.columns,
+        Column("Ports", "web:spec.tls"),
+        _AGE,
+        *(replace(column, priority=1) for column in INGRESS.columns[1:3]),
     ),
     categories=(),
 )
@@ -335,17 +382,21 @@ _POLICY_COLUMNS = (
 )
 NETWORKPOLICY = Kind(resource=names.NETWORKPOLICIES, stored="NetworkPolicy", anchored=True, columns=_POLICY_COLUMNS)
 KUBERNETES_POLICY = Kind(
-    resource=names.KUBERNETES_POLICIES, stored="NetworkPolicy", anchored=True, columns=_POLICY_COLUMNS, categories=()
+    resource=names.KUBERNETES_POLICIES,
+    stored="NetworkPolicy",
+    anchored=True,
+    columns=(Column("Pod-Selector", "selector:spec.podSelector"), _AGE),
+    categories=(),
 )
 _AUTOSCALER_COLUMNS = (
     Column("Reference", "reference:spec.scaleTargetRef", description="the workload that it scales"),
     Column("Targets", "targets:spec", description="what a replica uses on average, and what it should use"),
     Column("MinPods", "spec.minReplicas"),
     Column("MaxPods", "spec.maxReplicas"),
-    Column("Replicas", "status.currentReplicas", description="the workload's replicas at the last look"),
+    Column("Replicas", "status.currentReplicas", "integer", description="the workload's replicas at the last look"),
+    _AGE,
     Column("Active", "reason:ScalingActive", priority=1, description="whether it has figures, in one word"),
     Column("Limited", "reason:ScalingLimited", priority=1, description="what holds the number back, in one word"),
-    _AGE,
 )
 AUTOSCALER = Kind(resource=names.AUTOSCALERS, stored="HorizontalPodAutoscaler", anchored=True, columns=_AUTOSCALER_COLUMNS)
 AUTOSCALER_V2 = replace(AUTOSCALER, resource=names.AUTOSCALERS_V2, categories=("all",))
@@ -355,8 +406,8 @@ DISRUPTION_BUDGET = Kind(
     stored="PodDisruptionBudget",
     anchored=True,
     columns=(
-        Column("Min Available", "spec.minAvailable"),
-        Column("Max Unavailable", "spec.maxUnavailable"),
+        Column("Min Available", "spec.minAvailable", missing="N/A"),
+        Column("Max Unavailable", "spec.maxUnavailable", missing="N/A"),
         Column("Allowed Disruptions", "status.disruptionsAllowed", description="how many more pods a drain may stop now"),
         _AGE,
     ),
@@ -463,11 +514,13 @@ POD = Kind(
     restarts=True,
     columns=(
         Column("Ready", "status.veilReady"),
-        Column("Status", "status.veilStatus"),
-        Column("Restarts", "status.veilRestarts", "integer"),
+        Column("Status", "pod:status"),
+        Column("Restarts", "restarts:status.veilRestarts"),
         _AGE,
-        Column("IP", "status.podIP", priority=1),
-        Column("Node", "spec.nodeName", priority=1),
+        Column("IP", "status.podIP", priority=1, missing="<none>"),
+        Column("Node", "spec.nodeName", priority=1, missing="<none>"),
+        Column("Nominated Node", "status.nominatedNodeName", priority=1, missing="<none>"),
+        Column("Readiness Gates", "status.readinessGates", priority=1, missing="<none>"),
     ),
     categories=(),
 )
@@ -491,7 +544,13 @@ EVENT = Kind(
 )
 
 _NEEDLESS = tuple(
-    Kind(resource=resource, stored=resource.kind, why_no_effect=NEEDLESS[resource.kind], columns=(_AGE,), categories=())
+    Kind(
+        resource=resource,
+        stored=resource.kind,
+        why_no_effect=NEEDLESS[resource.kind],
+        columns=(Column("Secrets", "count:secrets", "integer"), _AGE),
+        categories=(),
+    )
     for resource in names.NEEDLESS
 )
 _REFUSED = tuple(
@@ -511,8 +570,20 @@ _REFUSED = tuple(
         ),
     )
 )
+_BINDING_COLUMNS = (
+    Column("Role", "reference:roleRef"),
+    _AGE,
+    *(Column(f"{kind}s", f"subjects:{kind}", priority=1) for kind in ("User", "Group", "ServiceAccount")),
+)
 _ROLES = tuple(
-    Kind(resource=resource, stored=resource.kind, grants=True, columns=(_AGE,), categories=()) for resource in names.ROLES
+    Kind(
+        resource=resource,
+        stored=resource.kind,
+        grants=True,
+        columns=_BINDING_COLUMNS if resource.kind.endswith("Binding") else (_CREATED,),
+        categories=(),
+    )
+    for resource in names.ROLES
 )
 KINDS = (
     *(CORE_NAMESPACE, POD, CORE_NODE, EVENT, CORE_CONFIGMAP, CORE_SECRET, CORE_SERVICE, CORE_CLAIM),

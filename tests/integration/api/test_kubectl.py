@@ -116,7 +116,7 @@ async def test_pods_and_logs(served: FakeNode, kubectl: Run) -> None:
     )
     served.logs.lines["hello-1-0"] = [b"one\n", b"two\n"]
     pods = (await kubectl("get", "pods", "-o", "wide")).out.splitlines()[1].split()
-    assert (pods[:4], pods[-2:]) == (["hello-1-0", "1/1", "Running", "0"], ["192.0.2.7", "n1"])
+    assert (pods[:4], pods[-4:-2]) == (["hello-1-0", "1/1", "Running", "0"], ["192.0.2.7", "n1"])
     assert (await kubectl("logs", "hello-1-0")).out == "one\ntwo\n"
     assert (await kubectl("logs", "hello-1-0", "--tail=1", "--since=1m")).out == "two\n"
     following = asyncio.create_task(kubectl("logs", "-f", "hello-1-0"))
@@ -726,7 +726,7 @@ async def test_a_daemonset_is_a_workload_on_every_node(served: FakeNode, kubectl
     assert (await kubectl("set", "image", "ds/agent", "agent=agent:2")).code == 0
     assert served.store.get("Workload", "default", "agent")["spec"]["replicas"] == 3, "a home node counts them"
     listed = (await kubectl("get", "ds")).out.splitlines()
-    assert listed[0].split() == ["NAME", "DESIRED", "CURRENT", "READY", "UP-TO-DATE", "AVAILABLE", "AGE"]
+    assert listed[0].split() == ["NAME", "DESIRED", "CURRENT", "READY", "UP-TO-DATE", "AVAILABLE", "NODE", "SELECTOR", "AGE"]
     assert listed[1].split()[:6] == ["agent", "3", "3", "3", "3", "3"]
     assert (await kubectl("get", "deployments", "-o", "name")).out == ""
     assert "runs one replica on each node" in (await kubectl("scale", "workload", "agent", "--replicas=5")).err
@@ -792,9 +792,8 @@ async def test_a_statefulset_is_a_workload_whose_replicas_have_numbers(served: F
     for replica, place in enumerate((place_of(peer), "")):
         made = new_claim(live, own_address(live, "data", replica), served.store)
         served.store.put({**made, "metadata": made["metadata"] | {"uid": str(uuid4())}, "status": {"data": [place]}})
-    shown = [line.split() for line in (await kubectl("get", "pvc")).out.splitlines()]
-    assert shown[0][:5] == ["NAME", "STATUS", "NODE", "CAPACITY", "STORAGECLASS"]
-    assert shown[1][:5] == ["data-db-0", "Bound", node["metadata"]["name"], "10Gi", "local"]
+    shown = [line.split() for line in (await kubectl("get", "pvc", "-o", "wide")).out.splitlines()]
+    assert (shown[1][:5], shown[1][-1]) == (["data-db-0", "Bound", "10Gi", "RWO", "local"], node["metadata"]["name"])
     assert shown[2][:2] == ["data-db-1", "Pending"]
     described = (await kubectl("describe", "pvc", "data-db-0")).out
     assert "Used By:       db-1-0\n" in described, described
@@ -807,7 +806,7 @@ async def test_a_claim_of_ones_own(served: FakeNode, kubectl: Run) -> None:
     assert (made.out, made.err) == ("persistentvolumeclaim/data created\n", "")
     assert (await kubectl("apply", "-f", "-", stdin=CLAIM)).out == "persistentvolumeclaim/data unchanged\n"
     shown = await kubectl("get", "pvc")
-    assert (shown.out.splitlines()[1].split()[:3], shown.err) == (["data", "Pending", "1Gi"], "")
+    assert (shown.out.splitlines()[1].split()[:2], shown.err) == (["data", "Pending"], "")
     assert (await kubectl("delete", "pvc", "data")).out == 'persistentvolumeclaim "data" deleted\n'
 
 

@@ -40,7 +40,7 @@ async def test_ingresses(served: FakeNode, kubectl: Run, tmp_path: Path) -> None
     (rule,) = served.store.get("Ingress", "default", "api")["spec"]["rules"]
     (path,) = rule["http"]["paths"]
     assert (path["path"], path["pathType"], path["backend"]["service"]["port"]) == ("/v1", "Prefix", {"name": "http"})
-    assert (await kubectl("get", "ing", "api")).out.splitlines()[1].split()[:3] == ["api", "nginx", "<none>"]
+    assert (await kubectl("get", "ing", "api")).out.splitlines()[1].split()[:3] == ["api", "nginx", "api.test"]
     described = await kubectl("describe", "ing", "api")
     assert (described.code, "api:http" in described.out) == (0, True), described
 

@@ -25,7 +25,7 @@ async def test_network_policies(served: FakeNode, kubectl: Run) -> None:
     assert applied.out == "networkpolicy.networking.k8s.io/store created\n", applied
     assert (await kubectl("apply", "-f", str(MANIFEST))).out == "networkpolicy.networking.k8s.io/store unchanged\n"
     assert served.store.get("NetworkPolicy", "default", "store")["apiVersion"] == "veil.dev/v1alpha1"
-    assert (await kubectl("get", "netpol")).out.split()[4:7] == ["store", "1", "0"]
+    assert (await kubectl("get", "netpol")).out.split()[3:5] == ["store", "app=store"]
     described = (await kubectl("describe", "netpol", "store")).out
     assert "PodSelector: app=front" in described
     assert "To Port: http/TCP" in described

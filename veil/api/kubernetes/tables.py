@@ -9,6 +9,7 @@ from typing import Any
 
 from veil.api.kinds import Column, Kind
 from veil.api.kubernetes.autoscalers import targets
+from veil.api.kubernetes.pod_columns import last_restart, status_word
 from veil.base.types import Obj
 from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.values.conditions import find_condition
@@ -16,6 +17,7 @@ from veil.model.manifest.values.conditions import find_condition
 _NAME = Column("Name", "metadata.name", description="unique within its namespace")
 _SHORT_CHARS = 17
 COMMIT_CHARS = 7
+_MODES = {"ReadWriteOnce": "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", "ReadWriteOncePod": "RWOP"}
 
 
 def table(kind: Kind, objects: Sequence[Obj], metadata: Obj, *, now_s: float, include: str = "Metadata") -> Obj:
@@ -65,11 +67,29 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     if form == "took":
         since, until = (dig(obj, part.split(".")) for part in path.split(","))
         return age(str(since), _seconds(str(until), now_s)) if since else ""
+    if form == "count":
+        return sum(len(dig(obj, part.split(".")) or ()) for part in path.split(","))
+    if form == "pod":
+        return status_word(obj) if "status" in obj else ""
+    if form == "subjects":
+        return ", ".join(_subject(subject) for subject in obj.get("subjects") or () if dig(subject, ["kind"]) == path)
     value = dig(obj, path.split("."))
+    if form == "restarts":
+        return f"{value} ({age(since, now_s)} ago)" if value and (since := last_restart(obj)) else value or 0
+    if form in ("names", "images"):
+        return ",".join(container.get(form.removesuffix("s"), "") for container in value or ())
+    if form == "selector":
+        return _selector(value or {}) or "<none>"
+    if form == "flag":
+        return str(bool(value))
+    if form == "modes":
+        return ",".join(short for mode, short in _MODES.items() if mode in (value or ()))
+    if form == "web":
+        return "80, 443" if value else "80"
     if form == "ports":
         return ",".join(map(_port, value or ())) or "<none>"
     if form == "addresses":
-        return ",".join(str(ingress.get("ip") or ingress.get("hostname")) for ingress in value or ()) or "<none>"
+        return ",".join(str(ingress.get("ip") or ingress.get("hostname")) for ingress in value or ()) or column.missing
     if form == "subsets":
         return ",".join(_ready_addresses(value or ())) or "<none>"
     if form == "endpoints":
@@ -82,8 +102,6 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
         return f"{dig(value, ['kind'])}/{dig(value, ['name'])}" if value else "<withheld>"
     if form == "targets":
         return targets(value, dig(obj, ["status", "currentMetrics"]) or []) if value else "<withheld>"
-    if form == "count":
-        return len(value or ())
     if form == "values":
         return ", ".join(map(str, (value or {}).values()))
     if form == "commit":
@@ -91,12 +109,33 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     if form == "short":
         return shorten(str(value or ""))
     if column.type == "date":
-        return age(str(value), now_s) if value else "<unknown>"
+        return age(str(value), now_s) if value else column.missing or "<unknown>"
     if column.type == "boolean":
         return bool(value)
-    if value is None:
-        return 0 if column.type == "integer" else ""
+    if value in (None, ""):
+        return 0 if column.type == "integer" else column.missing
     return value
+
+
+def _selector(selector: Obj) -> str:
+    """Returns a map of labels, or a label selector, as -l takes it."""
+    if all(isinstance(value, str) for value in selector.values()):
+        selector = {"matchLabels": selector}
+    terms = [(key, f"{key}={value}") for key, value in (selector.get("matchLabels") or {}).items()]
+    for expression in selector.get("matchExpressions") or ():
+        key = expression.get("key", "")
+        operator = expression.get("operator", "")
+        of_values = f"{key} {operator.lower()} ({','.join(sorted(expression.get('values') or ()))})"
+        terms.append((key, {"Exists": key, "DoesNotExist": f"!{key}"}.get(operator, of_values)))
+    return ",".join(text for _, text in sorted(terms))
+
+
+def _subject(subject: Obj) -> str:
+    return (
+        f"{subject.get('namespace', '')}/{subject.get('name')}"
+        if subject["kind"] == "ServiceAccount"
+        else str(subject.get("name"))
+    )
 
 
 def _ready_addresses(subsets: Iterable[Obj]) -> Iterator[str]:
@@ -137,4 +176,7 @@ def age(timestamp: str, now_s: float) -> str:
         return f"{seconds // 60}m{seconds % 60}s" if seconds % 60 else f"{seconds // 60}m"
     if seconds < 3 * 3600:
         return f"{seconds // 60}m"
-    return f"{seconds // 3600}h" if seconds < 48 * 3600 else f"{seconds // 86400}d"
+    hours = seconds // 3600
+    if hours < 48:
+        return f"{hours}h{minutes}m" if hours < 8 and (minutes := seconds // 60 % 60) else f"{hours}h"
+    return f"{hours // 24}d{hours % 24}h" if hours < 8 * 24 and hours % 24 else f"{hours // 24}d"

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
+from veil.api.kubernetes.pod_columns import status_word
 from veil.api.kubernetes.pod_status import PodStatus
 from veil.base.types import Obj
 from veil.client.kinds import JOBS, PODS
@@ -76,3 +77,11 @@ async def test_the_pod_of_a_job_has_its_template_and_can_be_deleted_at_the_end(s
         await client.delete(PODS, "sum-1-0", "default")
         assert (await client.list(PODS, "default"))["items"] == served.execs.restarted == []
         assert served.store.count("Instance") == 1, "the Job still counts it"
+
+
+@pytest.mark.parametrize(("refused", "word"), [("main", "StartError"), ("first", "Init:StartError")])
+def test_the_status_column_names_a_refused_start(refused: str, word: str) -> None:
+    spec = MAIN | ({"initContainers": [{"name": "first"}]} if refused == "first" else {})
+    report = {"name": refused, "state": {"terminated": {"exitCode": 128, "reason": "StartError"}}}
+    status = shown(spec, phase="Failed", reason="Error", containers=[report])
+    assert status_word({"metadata": {}, "spec": spec, "status": status}) == word
