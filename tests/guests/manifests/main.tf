@@ -1,3 +1,9 @@
+terraform {
+  required_providers {
+    kubernetes = { source = "registry.terraform.io/hashicorp/kubernetes" }
+  }
+}
+
 variable "word" {}
 
 resource "kubernetes_config_map_v1" "settings" {
