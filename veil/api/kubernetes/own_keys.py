@@ -25,7 +25,7 @@ def without_own_keys(obj: Obj) -> Obj:
 def _without(obj: Obj, path: tuple[str, ...], *keys: str) -> Obj:
     """Returns ``obj`` without ``keys`` in the map at ``path``, and without that map if it is empty then."""
     name = path[0]
-    if name not in obj:
+    if not isinstance(obj.get(name), dict):
         return obj
     if len(path) > 1:
         return obj | {name: _without(obj[name], path[1:], *keys)}

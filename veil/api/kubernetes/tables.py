@@ -37,8 +37,18 @@ def table(kind: Kind, objects: Sequence[Obj], metadata: Obj, *, now_s: float, in
             }
             for column in columns
         ],
-        "rows": [{"cells": [cell(obj, column, now_s) for column in columns]} | _row_object(obj, include) for obj in objects],
+        "rows": [
+            {"cells": [_cell_or_mark(obj, column, now_s) for column in columns]} | _row_object(obj, include) for obj in objects
+        ],
     }
+
+
+def _cell_or_mark(obj: Obj, column: Column, now_s: float) -> Any:
+    """Any writer can put a malformed object on the chain, which must not hide the other rows."""
+    try:
+        return cell(obj, column, now_s)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return "<invalid>"
 
 
 def _row_object(obj: Obj, include: str) -> Obj:

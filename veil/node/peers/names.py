@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from veil.api.kubernetes.revisions import labels_by_generation
-from veil.base.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
+from veil.base.types import LABEL_WORKLOAD, Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
 from veil.model.manifest.kubernetes.task_pools import is_task
 from veil.model.manifest.network.network_policies import PolicyTable
 from veil.model.manifest.network.replica_choices import ALL_REPLICAS, LabelsByGeneration, ReplicaChoice
@@ -43,6 +43,7 @@ from veil.model.wire.peers.services import (
 )
 from veil.node.instances.holders import Holders
 from veil.node.peers.standby_names import with_replicas
+from veil.secrecy.objects import revisions
 
 LISTED_S = 2.0
 """How old a home node's list of names may be. The readiness of replicas is always current."""
@@ -124,6 +125,7 @@ class KnownNames:
         holders.subscribe(self._on_report)
         for kind in ("Namespace", *READ_KINDS):
             store.subscribe(kind, self._on_store_event)
+        store.subscribe(revisions.KIND, self._on_revision)
 
     def _on_report(self, workload_id: ObjectId) -> None:
         self._ready.pop((workload_id, False), None)
@@ -138,6 +140,11 @@ class KnownNames:
         cache = self._caches.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
         if cache is not None and cache.written is not None and (is_task(event.object) or not event.is_of_status):
             cache.written.add((kind, name))
+
+    def _on_revision(self, event: WatchEvent) -> None:
+        """A Revision comes after its Workload, and gives the pods their hash."""
+        if (cache := self._caches.get(_namespace_of(event.object))) is not None and cache.written is not None:
+            cache.written.add(("Workload", event.object["metadata"]["labels"][LABEL_WORKLOAD]))
 
     def _on_chain_change(self, key: Key) -> None:
         if key[0] == KINDS["NetworkPolicy"]:

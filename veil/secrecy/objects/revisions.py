@@ -12,7 +12,10 @@ from veil.model.store.objects import ObjectStore
 KIND = "Revision"
 
 REVISIONS_KEPT = 10
-"""How many revisions of each Workload are kept, the present one included: as many as Kubernetes keeps."""
+"""How many revisions of each Workload are kept, the present one included: as many as Kubernetes keeps.
+
+An older one stays while it has Instances, because Services select those by its labels.
+"""
 
 
 def keep(store: ObjectStore, workload: Obj) -> None:
@@ -38,8 +41,10 @@ def keep(store: ObjectStore, workload: Obj) -> None:
     for revision in revisions:
         if revision["spec"]["workload"]["metadata"]["uid"] != metadata["uid"]:
             store.delete(KIND, namespace, revision["metadata"]["name"])
-    for revision in revisions[:-REVISIONS_KEPT]:
-        store.delete(KIND, namespace, revision["metadata"]["name"])
+    if old := revisions[:-REVISIONS_KEPT]:
+        in_use = set(map(_name_for, store.list("Instance", namespace)))
+        for name in {revision["metadata"]["name"] for revision in old} - in_use:
+            store.delete(KIND, namespace, name)
 
 
 def _follow_list(store: ObjectStore, workload: Obj) -> None:
@@ -60,8 +65,11 @@ def of_workload(store: ObjectStore, namespace: str, name: str) -> list[Obj]:
 
 def of_instance(store: ObjectStore, instance: Obj) -> Obj | None:
     """Returns the Revision that an Instance runs, if it is kept here."""
-    spec = instance["spec"]
-    return store.find(KIND, instance["metadata"]["namespace"], f"{spec.get('workload')}-{spec.get('generation')}")
+    return store.find(KIND, instance["metadata"]["namespace"], _name_for(instance))
+
+
+def _name_for(instance: Obj) -> str:
+    return f"{instance['spec'].get('workload')}-{instance['spec'].get('generation')}"
 
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:

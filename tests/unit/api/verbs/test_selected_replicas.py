@@ -18,6 +18,7 @@ from veil.model.wire.peers.services import AliasedWorkload
 from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.names import LISTED_S, KnownNames
+from veil.secrecy.objects import revisions
 
 SHOP = namespace_id("shop")
 
@@ -120,3 +121,23 @@ def test_a_policy_for_one_completion_index_gets_a_warning() -> None:
     one_pod = {"podSelector": {"matchLabels": {JOB_INDEX: "0"}}}
     policy = {"spec": {"podSelector": {}, "ingress": [{"from": [one_pod]}]}}
     assert [path for path, _ in remarks(policy)] == [("spec", "ingress", 0, "from", 0, "podSelector")]
+
+
+async def test_a_hash_counts_once_its_revision_is_kept(shop: Shop) -> None:
+    await shop.apply("Deployment", "web")
+    shop.run("web", 1, 0)
+    shop.select({"pod-template-hash": "1"})
+    revisions.forget(shop.store, "shop", "web")
+    assert shop.reached() == set()
+    revisions.keep(shop.store, shop.store.get("Workload", "shop", "web"))
+    assert shop.reached() == {"web-1-0"}
+
+
+async def test_a_replica_keeps_its_labels_through_many_updates(shop: Shop) -> None:
+    await shop.apply("Deployment", "web")
+    shop.run("web", 1, 0)
+    for number in range(revisions.REVISIONS_KEPT + 1):
+        await shop.apply("Deployment", "web", f"later-{number}")
+    shop.select({"version": "one"})
+    assert shop.reached() == {"web-1-0"}
+    assert len(revisions.of_workload(shop.store, "shop", "web")) == revisions.REVISIONS_KEPT + 1
