@@ -11,6 +11,7 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import Path
 from typing import Protocol
 
@@ -231,7 +232,9 @@ class Agent:
         """
         self._containers.allow(grace or Grace())
         is_first = not self._assignments.is_known
-        changed = self._assignments.assign(self._assignments.without_rivals(desired, self._containers.keys()), ended)
+        changed = self._assignments.assign(
+            self._assignments.without_rivals(desired, chain(self._containers.keys(), self.kept_logs.keys())), ended
+        )
         if is_first:
             changed |= self._containers.keys()
             self._queue.add(None)  # to find the leftovers of Instances that are not desired

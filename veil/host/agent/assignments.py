@@ -46,7 +46,7 @@ class Assignments:
         return {key for key in before.keys() | self._desired.keys() if before.get(key) != self._desired.get(key)}
 
     def without_rivals(
-        self, desired: Mapping[ReplicaKey, DesiredInstance], with_containers: Iterable[ReplicaKey]
+        self, desired: Mapping[ReplicaKey, DesiredInstance], with_files: Iterable[ReplicaKey]
     ) -> Mapping[ReplicaKey, DesiredInstance]:
         """Returns ``desired`` without the keys whose text another key has on this node.
 
@@ -56,7 +56,7 @@ class Assignments:
         if desired.keys() <= self._desired.keys():
             return desired
         holders: dict[str, ReplicaKey] = {}
-        for key in (*self._desired, *with_containers, *self.statuses, *desired):
+        for key in (*self._desired, *with_files, *self.statuses, *desired):
             holders.setdefault(key.text, key)
         held = set(holders.values())
         for key in desired.keys() - held:

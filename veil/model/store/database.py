@@ -18,9 +18,9 @@ BUSY_TIMEOUT_S = 5.0
 """How long a writer waits for another connection of this node."""
 
 _DAMAGED_HINT = (
-    "move this file and its -wal and -shm files away, then start the node. Never restore an older copy: the node would forget "
-    "what it has counted, decrypted or signed since, which can leak other nodes' capacity or cost your stake "
-    "(docs/how-to/look-after-a-node.md)"
+    "move this file and its -wal and -shm files away, then start the node. Without journal.db it resets itself, which ends its "
+    "tokens and approvals. Never restore an older copy of the file: the node would forget what it has decrypted or signed since, "
+    "which can leak other nodes' capacity or cost your stake (docs/how-to/look-after-a-node.md)"
 )
 
 logger = logging.getLogger(__name__)

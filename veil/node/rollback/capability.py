@@ -1,13 +1,16 @@
-"""Adds bookmarks to the node: it leaves its own with the holders of key shares, and keeps those of others."""
+"""Adds bookmarks to the node: it leaves its own with the committee's members, and keeps those of others."""
 
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 
 from veil.base.types import PeerId
+from veil.cluster.mesh.blobs import BlobStore
 from veil.cluster.mesh.serving import CheckedHandler
+from veil.errors import VeilError
 from veil.host.datasets.approvals import APPROVALS
 from veil.host.datasets.site import FOLDER as DATASETS
+from veil.model.wire.dealers import decode_epoch
 from veil.model.wire.peers.bookmarks import BOOKMARK, Bookmark
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
@@ -44,6 +47,7 @@ class RollbackCapability(Capability):
         """Set once a keeper has proved a rollback. The node then has to end."""
         self._node = node
         self._directory = local.settings.directory
+        self._blobs = BlobStore(self._directory / "blobs")
         self._keeper = BookmarkKeeper(self._directory, cluster)
         self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, self._note_proof)
         self._looked_s = local.clock.now_s()
@@ -74,8 +78,14 @@ class RollbackCapability(Capability):
     def _keepers(self) -> set[PeerId]:
         """A keeper stays one for as long as it is a member."""
         members = self._node.state.projection.members()
-        holders = {peer for peer, row in members.items() if row.info and row.info.journals}
-        return (holders | keepers_in(self._node.local.journal).intersection(members)) - {self._node.state.mesh.peer_id}
+        return (self._committee() | keepers_in(self._node.local.journal)).intersection(members) - {self._node.state.mesh.peer_id}
+
+    def _committee(self) -> set[PeerId]:
+        """Reads the active epoch's description from the disk, because the check comes before any epoch is loaded."""
+        with suppress(VeilError):
+            if (row := self._node.state.projection.active_epoch()) is not None:
+                return set(map(PeerId, decode_epoch(self._blobs.read(row.digest)).committee))
+        return set()
 
     def _note_proof(self, proof: Bookmark) -> None:
         self._node.state.mesh.hold_requests(but=BOOKMARK)

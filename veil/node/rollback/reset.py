@@ -10,7 +10,7 @@ from pathlib import Path
 from veil.base.durable import replace_file, sync_folder
 from veil.base.identity import DiskKey
 from veil.base.types import Clock
-from veil.errors import StorageUnavailable
+from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.host.agent.volumes.made_claims import RESTORED_MARK
 from veil.host.datasets.site import DatasetFiles
 from veil.host.runtime.machine.disk_use import remove_tree
@@ -59,7 +59,7 @@ def reset_if_requested(directory: Path, key: DiskKey, clock: Clock) -> None:
             log.warning(MESSAGE)
             _remove(directory, "api/token", "channel-*.db*", "sealing-keys", "posts")
             _leave_ceremony(directory, clock)
-            _replace_journal(directory)
+            _replace_journal(directory, key)
             replace_file(directory / "claims-made" / RESTORED_MARK, b"")
             replace_file(directory / NOTICE, f"{MESSAGE}\n".encode())
         with closing(Journal(directory / "journal.db", key)) as journal:
@@ -79,11 +79,12 @@ def _leave_ceremony(directory: Path, clock: Clock) -> None:
     RenewalLedger(directory, clock).forget_begun()
 
 
-def _replace_journal(directory: Path) -> None:
+def _replace_journal(directory: Path, key: DiskKey) -> None:
     """Keeps what a backup keeps. The new journal has another id, so the registry gives it no share of the present keys."""
     journal = directory / "journal.db"
     excerpt = b""  # SQLite takes an empty file for a new database
-    with suppress(StorageUnavailable):
+    with suppress(ConfigInvalid):  # it is damaged
+        Journal(journal, key).close()  # this empties the write-ahead log into the file
         excerpt = excerpt_of(journal)
     _remove(directory, "journal.db-*")
     replace_file(journal, excerpt)

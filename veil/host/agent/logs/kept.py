@@ -25,6 +25,9 @@ class KeptLogs:
     def of(self, key: ReplicaKey) -> KeptLog:
         return self._kept.get(key, KeptLog())
 
+    def keys(self) -> list[ReplicaKey]:
+        return list(self._kept)
+
     def keep(self, key: ReplicaKey, log: KeptLog) -> None:
         self._kept[key] = log
         self._logs.spared.add(key.text)
@@ -38,5 +41,5 @@ class KeptLogs:
 
     def remove(self, key: ReplicaKey) -> None:
         if self._kept.pop(key, None) is not None:
-            self._logs.spared.remove(key.text)
+            self._logs.spared.discard(key.text)
             self._logs.remove(key.text)
