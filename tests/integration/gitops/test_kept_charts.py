@@ -1,8 +1,10 @@
 """What a source has fetched from other servers outlives the child process that built with it."""
 
+import asyncio
 import json
 import subprocess
 import sys
+import threading
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -21,11 +23,11 @@ from veil.base.outbound.hosts import Hosts
 from veil.base.types import Obj
 from veil.client.kinds import CONFIGMAPS, GITSOURCES
 from veil.errors import InvalidInput, RenderFailed
-from veil.features.gitops.fetch import downloads, fetched_files
+from veil.features.gitops.fetch import downloads, fetched_files, web_files
 from veil.features.gitops.fetch.answers import Keeping
 from veil.features.gitops.fetch.downloads import Downloads
 from veil.features.gitops.fetch.fetchd import FetchAnswer
-from veil.features.gitops.fetch.fetched_files import remove_other_stores, store_of
+from veil.features.gitops.fetch.fetched_files import Answer, remove_other_stores, store_of
 from veil.features.gitops.fetch.refs import ResolvedRef
 from veil.features.gitops.fetch.repositories import Repositories
 from veil.features.gitops.render.charts import chart_of
@@ -148,6 +150,26 @@ def test_a_server_that_hangs_is_asked_once_in_a_build(charts: ChartServer, build
     assert ["spec.timeout" in warning for warning in builds.warnings] == [True] * 3
 
 
+def test_a_slow_index_gets_more_time_for_a_new_chart_and_for_a_reconcile(
+    charts: ChartServer, builds: Builds, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    url = f"http://{charts.address}"
+    builds.version(url, "1.x")
+    charts.publish("db", "1.12.0")
+    fetch = web_files.web_file
+
+    async def slowly(address: str, *arguments: Any, **options: Any) -> Answer:
+        await asyncio.sleep(1.05 if address.endswith("index.yaml") else 0)
+        return await fetch(address, *arguments, **options)
+
+    monkeypatch.setattr(web_files, "web_file", slowly)
+    with builds.next(deadline_s=4) as servers:
+        assert all(servers.chart(url, "db", wanted, {}, HOUR_S) for wanted in ("1.x", "2.0.0"))
+    assert "spec.timeout" in str(*builds.warnings)
+    builds.request = "first"
+    assert (builds.version(url, "1.x", deadline_s=4), builds.warnings) == ("1.12.0", [])
+
+
 def test_a_tag_and_a_file_are_fetched_again_only_if_they_have_changed(charts: ChartServer, builds: Builds) -> None:
     def fetched() -> tuple[bytes, bytes]:
         with builds.next() as servers:
@@ -183,6 +205,24 @@ def test_the_commits_of_another_repository_are_kept(work: Work, https: HttpsServ
     https.instead = lambda request: request.answer(503, b"") is None
     assert (text(branch="main"), len(builds.warnings)) == (b"new", 1)
     assert (text(commit=old), builds.warnings) == (b"old", [])
+
+
+def test_the_last_commit_counts_while_the_pack_of_a_moved_branch_stalls(work: Work, https: HttpsServer, builds: Builds) -> None:
+    def text() -> bytes:
+        with builds.next(hosts=Hosts(("localhost",)), deadline_s=6) as servers:
+            login = {"username": USER, "password": PASSWORD, "caFile": https.ca}
+            return servers.repository(https.url(), {"branch": "main"}, login, HOUR_S).read("a")
+
+    work.text("a", "old")
+    work.push()
+    text()
+    work.text("a", "new")
+    work.push()
+    released = threading.Event()
+    https.instead = lambda request: b"want " in request.content and released.wait(6)
+    assert text() == b"old"
+    released.set()
+    assert "spec.timeout" in str(*builds.warnings)
 
 
 def test_an_address_is_known_as_a_repository_while_its_server_fails(work: Work, https: HttpsServer, builds: Builds) -> None:

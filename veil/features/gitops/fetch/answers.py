@@ -4,8 +4,10 @@ import asyncio
 import hashlib
 import math
 import re
+import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,6 +22,9 @@ from veil.features.gitops.fetch.fetched_files import Answer, FetchedFiles
 
 PATIENCE_SHARE = 0.5
 """This share of a build's time may go to requests that have a last answer. Each gets this share of what is left of it."""
+
+SPARE_SHARE = 0.25
+"""After `veil gitops reconcile` those requests may take this share too, so that a slow server gets through."""
 
 T = TypeVar("T")
 
@@ -55,7 +60,9 @@ class KeptAnswers:
         self._keeping = keeping
         self._scope = scope
         self._patience_s = deadline_s * PATIENCE_SHARE
-        self._has_last = False
+        self._spare_s = deadline_s * SPARE_SHARE
+        self._last: Answer | None = None
+        """Holds what counts if the present question fails."""
         self._silent: set[str] = set()
         self._failures: dict[str, VeilError] = {}
 
@@ -63,7 +70,7 @@ class KeptAnswers:
         """Returns the current answer, or else the last one with a warning. Raises InvalidInput, which names ``what``."""
         what = re.sub(r"(?<=//)[^/]*@|\?.*", "", what)  # a login or a query may be secret
         last = self.files.answer(self._name(question))
-        self._has_last = last is not None
+        self._last = last
         if self.due_s is None:
             self.due_s = math.inf
         try:
@@ -85,18 +92,21 @@ class KeptAnswers:
 
     def awaited(self, url: str, request: Coroutine[Any, Any, T]) -> T:
         """Runs a request to the server of ``url``. If a last answer can count, a server that hangs cannot use up the deadline."""
-        if not self._has_last:
+        if self._last is None:
             return asyncio.run(request)
         server = urlsplit(url).netloc
         began_s = time.monotonic()
+        share_s = self._patience_s * PATIENCE_SHARE
+        spare_s = self._spare_s if self._last.request != self._keeping.request else 0
         try:
-            limit_s = 0 if server in self._silent else self._patience_s * PATIENCE_SHARE
-            return asyncio.run(asyncio.wait_for(request, limit_s))
+            return asyncio.run(asyncio.wait_for(request, 0 if server in self._silent else share_s + spare_s))
         except TimeoutError:
             self._silent.add(server)
             raise FetchTimeout("no answer within its share of spec.timeout") from None
         finally:
-            self._patience_s -= time.monotonic() - began_s
+            spent_s = time.monotonic() - began_s
+            self._patience_s -= min(spent_s, share_s)
+            self._spare_s = max(0, self._spare_s - max(0, spent_s - share_s))
 
     def sweep(self) -> None:
         with suppress(OSError):  # the next build tries again
@@ -114,7 +124,8 @@ class KeptAnswers:
         try:
             answer = msgspec.structs.replace(question.ask(last), asked_s=keeping.now_s, request=keeping.request)
         except VeilError as error:
-            self._failures[name] = error
+            if not (self._last and isinstance(error, FetchTimeout)):  # a question without a last answer has more time
+                self._failures[name] = error
             raise
         try:
             self.files.keep(name, answer)
@@ -124,6 +135,21 @@ class KeptAnswers:
 
     def _name(self, question: Question) -> str:
         return hashlib.sha256(msgspec.json.encode((self._scope, question.key), order="sorted")).hexdigest()
+
+
+async def in_background(work: Callable[[], T]) -> T:
+    """Runs blocking work in a thread for which neither a cancelled caller nor the end of the process waits."""
+    result: Future[T] = Future()
+    result.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            result.set_result(work())
+        except Exception as error:  # noqa: BLE001 - the caller gets it
+            result.set_exception(error)
+
+    threading.Thread(target=run, name="fetch", daemon=True).start()
+    return await asyncio.wrap_future(result)
 
 
 @contextmanager

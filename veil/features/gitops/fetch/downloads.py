@@ -24,7 +24,7 @@ from veil.base.outbound.hosts import Hosts
 from veil.errors import InvalidInput, VeilError
 from veil.features.gitops.build.tree import Tree
 from veil.features.gitops.fetch.address import Remote
-from veil.features.gitops.fetch.answers import Keeping, KeptAnswers, Question
+from veil.features.gitops.fetch.answers import Keeping, KeptAnswers, Question, in_background
 from veil.features.gitops.fetch.chart_index import ChartIndex, IndexEntry, address_in, newest_entry, newest_tag, parsed_index
 from veil.features.gitops.fetch.commits import CommitTree
 from veil.features.gitops.fetch.fetched_files import Answer
@@ -190,7 +190,7 @@ class Downloads(ExitStack):
 
             remote = self._remote(url, login)
             if is_pinned:
-                return last or self._pack(remote, name)
+                return last or self._answers.awaited(url, in_background(lambda: self._pack(remote, name)))
             warning = ""
             if kind == "semver":
                 tags = [tag for tag in self._answers.awaited(url, tag_names(remote)) if "_" not in tag]  # in Git it is no +
