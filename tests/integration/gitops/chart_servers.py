@@ -42,6 +42,10 @@ def chart(folder: str, template: str = TEMPLATE, **fields: Any) -> dict[str, str
     return {str(Path(folder, "Chart.yaml")): json.dumps(head), str(Path(folder, "templates/all.yaml")): template}
 
 
+def secret(name: str, **texts: str) -> str:
+    return f"apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\nstringData: {json.dumps(texts)}\n"
+
+
 def packed(files: dict[str, str]) -> bytes:
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w:gz") as tar:

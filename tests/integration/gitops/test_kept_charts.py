@@ -15,10 +15,10 @@ import yaml
 from bench.git_server import PASSWORD, USER
 from tests.doubles.api import FakeNode, a_gitsource
 from tests.doubles.clocks import HandClock
-from tests.integration.gitops.chart_servers import LOOPBACK, ChartServer, packed
+from tests.integration.gitops.chart_servers import LOOPBACK, ChartServer, packed, release, secret
 from tests.integration.gitops.git_servers import HttpsServer, Work
 from tests.integration.gitops.real_programs import PATH, needs_programs
-from tests.unit.features.gitops.memory_commit import config, flux
+from tests.unit.features.gitops.memory_commit import MemoryCommit, config, flux
 from veil.base.outbound.hosts import Hosts
 from veil.base.types import Obj
 from veil.client.kinds import CONFIGMAPS, GITSOURCES
@@ -29,8 +29,10 @@ from veil.features.gitops.fetch.downloads import Downloads
 from veil.features.gitops.fetch.fetchd import FetchAnswer
 from veil.features.gitops.fetch.fetched_files import Answer, remove_other_stores, store_of
 from veil.features.gitops.fetch.refs import ResolvedRef
+from veil.features.gitops.fetch.rendering import BuildScope, render
 from veil.features.gitops.fetch.repositories import Repositories
 from veil.features.gitops.render.charts import chart_of
+from veil.features.gitops.render.programs import RenderPrograms
 from veil.features.gitops.render.remote_bases import remote_base
 from veil.features.gitops.sync.cluster import Cluster
 from veil.features.gitops.sync.syncer import Syncer
@@ -242,9 +244,39 @@ def test_narrower_address_rules_get_no_kept_answer(charts: ChartServer, builds: 
         builds.version(url, "1.9.0", hosts=Hosts())
 
 
+def test_a_kept_chart_counts_only_for_its_login(charts: ChartServer, builds: Builds) -> None:
+    def build(name: str, username: str = "u", password: str = "p") -> None:
+        login = {"secretRef": {"name": name}} if name else {}
+        files = release("") | {
+            "sources/b.yaml": flux("HelmRepository", "charts", url=f"oci://{charts.address}", **login),
+            "live/c.yaml": secret(name or "unused", username=username, password=password),
+        }
+        with builds.next() as servers:
+            render(MemoryCommit(files), BuildScope("live"), servers, RenderPrograms(PATH))
+
+    charts.authorization = "Basic dTpw"
+    build("login")
+    charts.fails_with = 503
+    build("login", password="rotated")
+    for name, username in (("", "u"), ("other", "u"), ("login", "other")):
+        with pytest.raises(RenderFailed, match="cannot be fetched"):
+            build(name, username)
+
+
+@pytest.mark.parametrize(("hosts", "login"), [(Hosts(("127.0.0.1", "localhost")), {}), (LOOPBACK, {"username": "u"})])
+def test_a_digest_finds_nothing_of_other_rules_or_logins(
+    charts: ChartServer, builds: Builds, url: str, hosts: Hosts, login: dict[str, str]
+) -> None:
+    with builds.next(hosts=hosts) as servers:
+        servers.chart(url, "db", "1.9.0", login, HOUR_S)
+    del charts.files[f"/v2/db/blobs/sha256:{charts.entries['db'][0]['digest']}"]
+    with pytest.raises(InvalidInput, match="cannot be fetched"):
+        builds.version(url, "1.9.0")
+
+
 def test_a_damaged_store_is_filled_again(builds: Builds, url: str) -> None:
     builds.version(url, "1.9.0")
-    for pattern in ("?" * 64, "*.json"):
+    for pattern in ("?" * 128, "*.json"):
         for path in (builds.folder / "store").glob(pattern):
             path.write_bytes(packed({}))
         assert (builds.version(url, "1.9.0"), builds.warnings) == ("1.9.0", [])

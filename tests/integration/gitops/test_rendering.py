@@ -10,7 +10,7 @@ import pytest
 
 from bench.git_server import PASSWORD, USER
 from tests.doubles.manifests import marked
-from tests.integration.gitops.chart_servers import ChartServer, chart, packed, release, serving, specs
+from tests.integration.gitops.chart_servers import ChartServer, chart, packed, release, secret, serving, specs
 from tests.integration.gitops.git_servers import HttpsServer, Work, workload
 from tests.integration.gitops.real_programs import OTHER_KEY, PATH, SECRET, encrypted, needs_programs
 from tests.unit.features.gitops.memory_commit import MemoryCommit, config, flux
@@ -29,10 +29,6 @@ pytestmark = needs_programs
 
 OWN = {"kind": "GitRepository", "name": "flux-system"}
 LOGIN = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
-
-
-def secret(name: str, **texts: str) -> str:
-    return f"apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\nstringData: {json.dumps(texts)}\n"
 
 
 @pytest.mark.parametrize("scheme", ["http", "oci"])

@@ -19,6 +19,7 @@ import msgspec
 from veil.base.types import rfc3339
 from veil.errors import FetchTimeout, InvalidInput, VeilError
 from veil.features.gitops.fetch.fetched_files import Answer, FetchedFiles
+from veil.features.gitops.render.ports import SECRET_NAME, SourceLogin
 
 PATIENCE_SHARE = 0.5
 """This share of a build's time may go to requests that have a last answer. Each gets this share of what is left of it."""
@@ -44,6 +45,7 @@ class Question(NamedTuple):
     """Describes one thing to fetch."""
 
     key: tuple[object, ...]
+    login: SourceLogin
     ask: Callable[[Answer | None], Answer]
     """Gets the last answer, and asks the server."""
     lasts_s: float = math.inf
@@ -53,7 +55,6 @@ class KeptAnswers:
     """Answers the questions of one build, which has ``deadline_s``. Only builds with an equal ``scope`` share answers."""
 
     def __init__(self, keeping: Keeping, scope: object, deadline_s: float) -> None:
-        self.files = FetchedFiles(Path(keeping.folder), keeping.now_s)
         self.warnings: list[str] = []
         self.due_s: float | None = None
         """In how many seconds the first answer is due; None until a question is put."""
@@ -66,10 +67,18 @@ class KeptAnswers:
         self._silent: set[str] = set()
         self._failures: dict[str, VeilError] = {}
 
+    def reader(self, login: SourceLogin) -> str:
+        """Returns a digest of the scope and of who logs in. A password is no part of it, so a new one finds the old answers."""
+        return _digest((self._scope, login.get(SECRET_NAME), login.get("username"), sorted(login)))
+
+    def files(self, login: SourceLogin) -> FetchedFiles:
+        """Returns what was fetched with this login."""
+        return FetchedFiles(Path(self._keeping.folder), self._keeping.now_s, self.reader(login))
+
     def current_or_last(self, what: str, question: Question) -> Answer:
         """Returns the current answer, or else the last one with a warning. Raises InvalidInput, which names ``what``."""
         what = re.sub(r"(?<=//)[^/]*@|\?.*", "", what)  # a login or a query may be secret
-        last = self.files.answer(self._name(question))
+        last = self._kept(question)
         self._last = last
         if self.due_s is None:
             self.due_s = math.inf
@@ -88,7 +97,7 @@ class KeptAnswers:
 
     def current(self, question: Question) -> Answer:
         """Returns the current answer, as a step towards another. Raises what ``ask`` raises."""
-        return self._current(question, self.files.answer(self._name(question)))
+        return self._current(question, self._kept(question))
 
     def awaited(self, url: str, request: Coroutine[Any, Any, T]) -> T:
         """Runs a request to the server of ``url``. If a last answer can count, a server that hangs cannot use up the deadline."""
@@ -110,7 +119,7 @@ class KeptAnswers:
 
     def sweep(self) -> None:
         with suppress(OSError):  # the next build tries again
-            self.files.sweep()
+            self.files({}).sweep()
 
     def _current(self, question: Question, last: Answer | None) -> Answer:
         keeping = self._keeping
@@ -128,13 +137,20 @@ class KeptAnswers:
                 self._failures[name] = error
             raise
         try:
-            self.files.keep(name, answer)
+            self.files(question.login).keep(name, answer)
         except OSError as error:
             self.warnings.append(f"Veil cannot keep all that it fetches, and will fetch it again: {error.strerror}")
         return answer
 
+    def _kept(self, question: Question) -> Answer | None:
+        return self.files(question.login).answer(self._name(question))
+
     def _name(self, question: Question) -> str:
-        return hashlib.sha256(msgspec.json.encode((self._scope, question.key), order="sorted")).hexdigest()
+        return _digest((self.reader(question.login), question.key))
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(value, order="sorted")).hexdigest()
 
 
 async def in_background(work: Callable[[], T]) -> T:

@@ -74,7 +74,7 @@ class Downloads(ExitStack):
         self._answers = KeptAnswers(keeping or Keeping(str(folder / "fetched"), time.time()), scope, deadline_s)
         self.callback(self._answers.sweep)
         self.warnings = self._answers.warnings
-        self._indexes: dict[str, ChartIndex] = {}
+        self._indexes: dict[tuple[str, str], ChartIndex] = {}
         self._trees: dict[str, Tree] = {}
         """Holds the commits that this build has opened."""
 
@@ -90,7 +90,7 @@ class Downloads(ExitStack):
         return self._answers.current_or_last(url, self._artifact(url, ref, media_type, login, interval_s)).content
 
     def file(self, url: str) -> bytes:
-        question = Question(("file", url), lambda last: self._file(url, {}, last), INTERVAL_DEFAULT_S)
+        question = Question(("file", url), {}, lambda last: self._file(url, {}, last), INTERVAL_DEFAULT_S)
         return self._answers.current_or_last(url, question).content
 
     def file_or_base(self, url: str, base: RemoteBase) -> bytes:
@@ -112,7 +112,7 @@ class Downloads(ExitStack):
                 return Answer(b"")
             return answer
 
-        return self._answers.current_or_last(url, Question(("file or base", url), ask, INTERVAL_DEFAULT_S)).content
+        return self._answers.current_or_last(url, Question(("file or base", url), {}, ask, INTERVAL_DEFAULT_S)).content
 
     def repository(self, url: str, ref: Mapping[str, str], login: SourceLogin, interval_s: float) -> Tree:
         return self._tree(self._answers.current_or_last(url, self._commit(url, ref, login, interval_s)))
@@ -141,7 +141,7 @@ class Downloads(ExitStack):
                     return self._archive(repository, entries[version], login, last)
             return Answer(self._answers.current(self._chart(repository, name, version, login, 0)).content, warning=warning)
 
-        return Question(("chart", repository.rstrip("/"), name, wanted), ask, math.inf if is_exact(wanted) else interval_s)
+        return Question(("chart", repository.rstrip("/"), name, wanted), login, ask, math.inf if is_exact(wanted) else interval_s)
 
     def _index(self, repository: str, login: SourceLogin) -> ChartIndex:
         """Returns the entries of a repository. They are kept in place of the index, which is parsed only if it has changed."""
@@ -151,10 +151,11 @@ class Downloads(ExitStack):
             answer = self._file(url, login, last)
             return answer if answer is last else Answer(msgspec.json.encode(parsed_index(answer.content)), answer.validators)
 
-        if url not in self._indexes:
-            entries = self._answers.current(Question(("index", url), ask, 0)).content
-            self._indexes[url] = msgspec.json.decode(entries, type=ChartIndex)
-        return self._indexes[url]
+        key = url, self._answers.reader(login)
+        if key not in self._indexes:
+            entries = self._answers.current(Question(("index", url), login, ask, 0)).content
+            self._indexes[key] = msgspec.json.decode(entries, type=ChartIndex)
+        return self._indexes[key]
 
     def _archive(self, repository: str, entry: IndexEntry, login: SourceLogin, last: Answer | None) -> Answer:
         from veil.features.gitops.fetch.web_files import verified
@@ -162,7 +163,7 @@ class Downloads(ExitStack):
         url = address_in(repository, entry.url)
         if url.startswith("oci://"):
             return self._layer(url, _CHART_LAYER, {}, last)
-        if content := self._answers.files.content(entry.digest):
+        if content := self._answers.files(login).content(entry.digest):
             return Answer(content)
         answer = self._file(url, login, None if entry.digest else last, login_for=repository)
         unpacked(verified(answer.content, entry.digest))  # or else a page of errors would be kept for good
@@ -178,7 +179,7 @@ class Downloads(ExitStack):
             tag, warning = newest_tag(tags, ref["semver"], as_helm=False)
             return Answer(self._answers.current(self._artifact(url, {"tag": tag}, media_type, login, 0)).content, warning=warning)
 
-        return Question(("artifact", url, dict(ref), media_type), ask, math.inf if ref.get("digest") else interval_s)
+        return Question(("artifact", url, dict(ref), media_type), login, ask, math.inf if ref.get("digest") else interval_s)
 
     def _commit(self, url: str, ref: Mapping[str, str], login: SourceLogin, interval_s: float) -> Question:
         """Returns the question for the pack of the commit that ``ref`` names."""
@@ -206,7 +207,7 @@ class Downloads(ExitStack):
                 self._answers.current(self._commit(url, {"commit": commit}, login, 0)), warning=warning
             )
 
-        return Question(("commit", url, "commit" if is_pinned else kind, name), ask, math.inf if is_pinned else interval_s)
+        return Question(("commit", url, "commit" if is_pinned else kind, name), login, ask, math.inf if is_pinned else interval_s)
 
     def _remote(self, url: str, login: SourceLogin) -> Remote:
         if not url.startswith(("https://", "ssh://")):
@@ -254,7 +255,8 @@ class Downloads(ExitStack):
     def _layer(self, url: str, media_type: str, login: SourceLogin, last: Answer | None) -> Answer:
         from veil.features.gitops.fetch.web_files import oci_layer
 
-        request = oci_layer(url.removeprefix("oci://"), media_type, login, self._hosts, last=last, files=self._answers.files)
+        files = self._answers.files(login)
+        request = oci_layer(url.removeprefix("oci://"), media_type, login, self._hosts, last=last, files=files)
         return self._answers.awaited(url, request)
 
     def _file(self, url: str, login: SourceLogin, last: Answer | None, *, login_for: str = "") -> Answer:

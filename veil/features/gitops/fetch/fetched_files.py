@@ -41,9 +41,13 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class FetchedFiles:
-    """Holds the store in ``folder``, for one build that began at ``now_s``. A ``question`` is a digest."""
+    """Holds the store in ``folder``, for one build that began at ``now_s``. A ``question`` is a digest.
 
-    def __init__(self, folder: Path, now_s: float) -> None:
+    It finds only what was kept for the same ``reader``, which begins the names of its files.
+    """
+
+    def __init__(self, folder: Path, now_s: float, reader: str = "") -> None:
+        self._reader = reader
         self._folder = folder
         self._now_s = int(now_s)
 
@@ -86,24 +90,26 @@ class FetchedFiles:
         return size_bytes <= STORE_MAX_BYTES and count < STORE_MAX_FILES
 
     def _read(self, name: str) -> bytes | None:
+        path = self._folder / (self._reader + name)
         try:
-            content = (self._folder / name).read_bytes()
+            content = path.read_bytes()
         except OSError:
             return None
-        self._note_use(name)
+        self._note_use(path)
         return content
 
     def _write(self, name: str, content: bytes) -> None:
         if not self.sweep(len(content)):
             raise OSError(errno.EDQUOT, f"one build needs more than {STORE_MAX_BYTES >> 20} MB or {STORE_MAX_FILES} files")
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with replacing(self._folder / name, draft=self._folder / f"{os.getpid()}.new") as file:
+        path = self._folder / (self._reader + name)
+        with replacing(path, draft=self._folder / f"{os.getpid()}.new") as file:
             file.write(content)
-        self._note_use(name)
+        self._note_use(path)
 
-    def _note_use(self, name: str) -> None:
+    def _note_use(self, path: Path) -> None:
         with suppress(OSError):
-            os.utime(self._folder / name, (self._now_s, self._now_s))
+            os.utime(path, (self._now_s, self._now_s))
 
 
 def store_of(base: Path, source: Obj) -> Path:

@@ -20,7 +20,7 @@ from veil.features.gitops.flux.artifacts import copy_into
 from veil.features.gitops.flux.specs import ArtifactCopy, FluxGeneratorSpec, FluxReference, FluxSourceSpec, spec_of
 from veil.features.gitops.render.archives import ArchiveTree, unpacked
 from veil.features.gitops.render.folders import FolderRenderer
-from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, SourceLogin
+from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, SECRET_NAME, SourceLogin
 from veil.features.gitops.render.secrecy import forms_of
 from veil.model.kube_rules.duration import parse_duration
 from veil.model.kube_rules.selectors import dig
@@ -137,6 +137,8 @@ class FluxInputs:
         login: dict[str, str] = {}
         for secret in filter(None, (spec.secret_ref, spec.cert_secret_ref)):
             login |= self.texts(source, "Secret", secret.name)
+        if login and spec.secret_ref:
+            login[SECRET_NAME] = spec.secret_ref.name
         return login
 
     def artifact(self, source: BuiltObject, spec: FluxSourceSpec) -> bytes:

@@ -12,6 +12,9 @@ INTERVAL_DEFAULT_S = 300.0
 SourceLogin = Mapping[str, str]
 """Holds the texts of a source's Secrets, under Flux's keys: username, password, identity, known_hosts, ca.crt and others."""
 
+SECRET_NAME = "secretRef/name"  # noqa: S105 - a key
+"""Under this key, which no Secret can have, a login holds the name of its Secret."""
+
 
 class OtherServers(Protocol):
     """Fetches under the node's address rules (:class:`veil.features.gitops.fetch.downloads.Downloads`). Raises InvalidInput.
