@@ -32,6 +32,7 @@ from veil.features.gitops.fetch.refs import ResolvedRef
 from veil.features.gitops.fetch.rendering import BuildScope, render
 from veil.features.gitops.fetch.repositories import Repositories
 from veil.features.gitops.render.charts import chart_of
+from veil.features.gitops.render.ports import FileForm
 from veil.features.gitops.render.programs import RenderPrograms
 from veil.features.gitops.render.remote_bases import remote_base
 from veil.features.gitops.sync.cluster import Cluster
@@ -176,7 +177,7 @@ def test_a_tag_and_a_file_are_fetched_again_only_if_they_have_changed(charts: Ch
     def fetched() -> tuple[bytes, bytes]:
         with builds.next() as servers:
             archive = servers.artifact(f"oci://{charts.address}/db", {"tag": "2.0.0"}, "", {}, HOUR_S)
-            return chart_of(archive).get("new", b""), servers.file(f"http://{charts.address}/file")
+            return chart_of(archive).get("new", b""), servers.file(f"http://{charts.address}/file", FileForm.ANY)
 
     charts.files["/file"] = b"old"
     assert fetched() == (b"", b"old")
@@ -185,6 +186,25 @@ def test_a_tag_and_a_file_are_fetched_again_only_if_they_have_changed(charts: Ch
     charts.publish("db", "2.0.0", {"db/new": "new"})
     charts.files["/file"] = b"new"
     assert fetched() == (b"new", b"new")
+
+
+@pytest.mark.parametrize("field", ["resources", "patchesStrategicMerge"])
+def test_a_blank_answer_or_a_page_replaces_no_file(charts: ChartServer, builds: Builds, field: str) -> None:
+    def data() -> list[Obj]:
+        fields = {"resources": ["own.yaml"] if field != "resources" else [], field: [f"http://{charts.address}/m.yaml"]}
+        files = {"live/kustomization.yaml": json.dumps(fields), "live/own.yaml": config("own", a="near")}
+        with builds.next() as servers:
+            rendered = render(MemoryCommit(files), BuildScope("live"), servers, RenderPrograms(PATH))
+        return [given.obj["spec"]["data"] for given in rendered.objects]
+
+    charts.files["/m.yaml"] = b"\n"
+    with pytest.raises(RenderFailed, match="or an empty one"):
+        data()
+    charts.files["/m.yaml"] = f"---\n{config('own', a='far')}\n---\n".encode()
+    assert data() == [{"a": "far"}]
+    for page in (b"\n", b"---\n# kind\n", b"{} # kind", b"be kind", b"<p>kind: later</p>", b"kind: [", b"kind: a\n---\nlater"):
+        charts.files["/m.yaml"] = page
+        assert (data(), len(builds.warnings)) == ([{"a": "far"}], 1), page
 
 
 def test_the_commits_of_another_repository_are_kept(work: Work, https: HttpsServer, builds: Builds) -> None:

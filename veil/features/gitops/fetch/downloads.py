@@ -28,10 +28,11 @@ from veil.features.gitops.fetch.answers import Keeping, KeptAnswers, Question, i
 from veil.features.gitops.fetch.chart_index import ChartIndex, IndexEntry, address_in, newest_entry, newest_tag, parsed_index
 from veil.features.gitops.fetch.commits import CommitTree
 from veil.features.gitops.fetch.fetched_files import Answer
+from veil.features.gitops.fetch.file_forms import require_form
 from veil.features.gitops.fetch.refs import BRANCHES, TAGS, Ref, ResolvedRef
 from veil.features.gitops.render.archives import unpacked
 from veil.features.gitops.render.chart_versions import is_exact
-from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, SourceLogin
+from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, FileForm, SourceLogin
 from veil.features.gitops.render.remote_bases import RemoteBase
 
 REPOSITORIES_MAX = 16
@@ -89,8 +90,8 @@ class Downloads(ExitStack):
     def artifact(self, url: str, ref: Mapping[str, str], media_type: str, login: SourceLogin, interval_s: float) -> bytes:
         return self._answers.current_or_last(url, self._artifact(url, ref, media_type, login, interval_s)).content
 
-    def file(self, url: str) -> bytes:
-        question = Question(("file", url), {}, lambda last: self._file(url, {}, last), INTERVAL_DEFAULT_S)
+    def file(self, url: str, form: FileForm) -> bytes:
+        question = Question(("file", url, form), {}, lambda last: self._named_file(url, form, last), INTERVAL_DEFAULT_S)
         return self._answers.current_or_last(url, question).content
 
     def file_or_base(self, url: str, base: RemoteBase) -> bytes:
@@ -98,9 +99,7 @@ class Downloads(ExitStack):
             if last and not last.content:
                 return last
             try:
-                answer = self._file(url, {}, last)
-                if b"kind" not in answer.content or answer.content.lstrip().startswith(b"<"):
-                    raise InvalidInput("it is no manifest", hint="check the address")
+                answer = self._named_file(url, FileForm.MANIFESTS, last)
             except VeilError as error:
                 if last:
                     raise
@@ -264,6 +263,12 @@ class Downloads(ExitStack):
 
         request = web_file(url, self._trusting(url, login), self._hosts, login_for=login_for or url, last=last)
         return self._answers.awaited(url, request)
+
+    def _named_file(self, url: str, form: FileForm, last: Answer | None) -> Answer:
+        answer = self._file(url, {}, last)
+        if answer is not last:
+            require_form(answer.content, form)
+        return answer
 
     def _trusting(self, url: str, login: SourceLogin) -> SourceLogin:
         """Returns ``login`` with a certificate authority. The GitSource's own is the default for every address on its server."""

@@ -23,7 +23,7 @@ from veil.features.gitops.build.tree import EntryKind
 from veil.features.gitops.render.charts import chart_in, chart_of, without_remote_schemas
 from veil.features.gitops.render.helm import KUBERNETES_VERSION
 from veil.features.gitops.render.output import objects_in, rendered_twice
-from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, OtherServers
+from veil.features.gitops.render.ports import INTERVAL_DEFAULT_S, FileForm, OtherServers
 from veil.features.gitops.render.programs import WORK, RenderPrograms
 from veil.features.gitops.render.remote_bases import is_remote, remote_base
 from veil.features.gitops.render.secrecy import texts_in
@@ -36,8 +36,10 @@ from veil.model.manifest.values.located import Located
 _PLUGINS = ("transformers", "generators", "validators")
 _INCLUDES = ("resources", "bases", "components", *_PLUGINS)
 _VALUES_FILES = ("valuesFile", "additionalValuesFiles")
+_GENERATOR_FILES = ("files", "env", "envs")
 _NAMING_FILES = (
-    *("path", "paths", "files", "env", "envs", "patchesStrategicMerge", "configurations", "crds"),
+    *("path", "paths", "patchesStrategicMerge", "configurations", "crds"),
+    *_GENERATOR_FILES,
     *_VALUES_FILES,
     "targetFilePath",
 )
@@ -156,7 +158,7 @@ class KustomizeInput:
             base = None if entry.partition("?")[0].endswith(SUFFIXES) else remote_base(entry)
         except InvalidInput:
             base = None
-        return (self._servers.file_or_base(entry, base) or None) if base else self._servers.file(entry)
+        return (self._servers.file_or_base(entry, base) or None) if base else self._servers.file(entry, FileForm.MANIFESTS)
 
     def _add_remote(self, folder: _Folder, url: str, content: bytes) -> str:
         """Adds a fetched file, and returns the path by which the program finds it."""
@@ -182,7 +184,7 @@ class KustomizeInput:
         if not (isinstance(value, str) and field in _NAMING_FILES and (match := _URL.fullmatch(value))):
             return value
         key, url = match.groups()
-        content = self._servers.file(url)
+        content = self._servers.file(url, FileForm.ANY if field in _GENERATOR_FILES else FileForm.YAML)
         if field in _VALUES_FILES and any(ciphertexts(content.decode(errors="replace"))):
             raise InvalidInput(f"{url.partition('?')[0]} {UNOPENED}")
         path = self._add_remote(folder, url, content)

@@ -1,6 +1,7 @@
 """Says what a build asks of servers other than its repository's."""
 
 from collections.abc import Mapping
+from enum import Enum
 from typing import Protocol
 
 from veil.features.gitops.build.tree import Tree
@@ -14,6 +15,14 @@ SourceLogin = Mapping[str, str]
 
 SECRET_NAME = "secretRef/name"  # noqa: S105 - a key
 """Under this key, which no Secret can have, a login holds the name of its Secret."""
+
+
+class FileForm(Enum):
+    """Says what a fetched file has to hold."""
+
+    ANY = "anything"
+    YAML = "mapping or list in YAML"
+    MANIFESTS = "manifest"
 
 
 class OtherServers(Protocol):
@@ -33,7 +42,7 @@ class OtherServers(Protocol):
         """Returns the first layer of that type, or of any, of the OCI artifact with a ``digest``, ``semver`` or ``tag``."""
         ...
 
-    def file(self, url: str) -> bytes: ...
+    def file(self, url: str, form: FileForm) -> bytes: ...
 
     def file_or_base(self, url: str, base: RemoteBase) -> bytes:
         """Returns the manifests at an address that kustomize can read in both ways; nothing if it names ``base``."""
