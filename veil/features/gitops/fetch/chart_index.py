@@ -74,12 +74,12 @@ def _warning(skipped: Collection[str], why: str) -> str:
 
 
 def address_in(repository: str, reference: str) -> str:
-    """Returns the address of a repository's file. A relative one gets the repository's query, which may be a signature."""
+    """Returns the address of a repository's file. A relative one on its server gets its query, which may be a signature."""
     if urlsplit(reference).scheme:
         return reference
     base, _, query = repository.partition("?")
     address = urljoin(base.rstrip("/") + "/", reference)
-    return f"{address.partition('?')[0]}?{query}" if query else address
+    return f"{address.partition('?')[0]}?{query}" if query and urlsplit(address).netloc == urlsplit(base).netloc else address
 
 
 def parsed_index(text: bytes) -> ChartIndex:

@@ -3,7 +3,7 @@
 import pytest
 
 from veil.errors import InvalidInput
-from veil.features.gitops.fetch.chart_index import IndexEntry, newest_entry, newest_tag, parsed_index
+from veil.features.gitops.fetch.chart_index import IndexEntry, address_in, newest_entry, newest_tag, parsed_index
 from veil.features.gitops.render.chart_versions import RANGE_MAX_CHARS, VERSION_MAX_CHARS, ChartRange, chart_version
 
 INDEX = b"""
@@ -56,3 +56,8 @@ def test_versions_and_ranges_are_bounded() -> None:
     assert "1.0.0" in ChartRange("1".ljust(RANGE_MAX_CHARS))
     with pytest.raises(InvalidInput, match="RANGE_MAX_CHARS"):
         ChartRange("1".ljust(RANGE_MAX_CHARS + 1))
+
+
+@pytest.mark.parametrize(("server", "query"), [("a.example", "?sig=S"), ("b.example", "?own"), ("a.example:8443", "?own")])
+def test_the_query_of_a_repository_goes_only_to_its_server(server: str, query: str) -> None:
+    assert address_in("https://a.example/c?sig=S", f"//{server}/x.tgz?own") == f"https://{server}/x.tgz{query}"
