@@ -178,7 +178,13 @@ def test_unusual_dependencies(charts: ChartServer, offered: list[str], dependenc
 def test_a_chart_in_the_commit_hides_no_other_version(charts: ChartServer) -> None:
     url = f"http://{charts.address}"
     old = chart("live/charts/db", name="db", version="1.0.0") | {"live/charts/db/values.yaml": "word: old"}
-    rendered = built(old | needing(url, {"name": "db", "version": "2.0.0"}))
+    old["live/values.yaml"] = "a: {enabled: false}"
+    rendered = built(
+        old
+        | needing(
+            url, {"name": "db", "version": "2.0.0"}, {"name": "db", "version": "2.x", "alias": "a", "condition": "a.enabled"}
+        )
+    )
     assert {"version": "2.0.0", "word": "none"} in [given.obj["spec"]["data"] for given in rendered.objects]
     assert "charts/db is left out" in str(*rendered.warnings)
     lock = {"live/Chart.lock": json.dumps({"dependencies": [{"name": "db", "version": "1.9.0", "repository": url}]})}
@@ -186,9 +192,25 @@ def test_a_chart_in_the_commit_hides_no_other_version(charts: ChartServer) -> No
     assert "does not fit" in str(*built(old | needing("", {"name": "db", "version": "2.0.0"})).warnings)
     assert "ignores its alias" in str(*built(old | needing("", {"name": "db", "version": "latest", "alias": "a"})).warnings)
     with pytest.raises(ManifestInvalid, match=r"a 2.0.0 does not fit the version 1.0.0"):
-        built(old | needing("", {"name": "db", "version": "2.0.0", "alias": "a"}))
+        built(old | needing("", {"name": "db", "version": "2.0.0", "alias": "a"}, {"name": "db", "version": "1.0.0"}))
     with pytest.raises(ManifestInvalid, match=r"fits 1.10.0 and 1.9.0, and helm takes either"):
         built(needing(url, {"name": "db", "version": "1.9.0"}, {"name": "db", "version": "1.x", "alias": "a"}))
+
+
+@pytest.mark.parametrize("fields", [{}, {"repository": "@stable"}, {"alias": "other"}])
+def test_the_committed_copy_of_a_sole_dependency_counts(charts: ChartServer, fields: Obj) -> None:
+    files = chart("live/charts/db", config("patched", a="b"), name="db", version="1.9.0-patched")
+    files |= needing(f"http://{charts.address}", {"name": "db", "version": "1.x"} | fields)
+    assert own(files) == real("helm template shop live", files) is not None
+    assert "does not fit the version 1.9.0-patched" in str(*built(files).warnings)
+    assert charts.asked == []
+
+
+def test_a_second_copy_of_a_sole_dependency_is_rendered_as_helm_does() -> None:
+    files = chart("live/charts/db", NAMED, name="db") | chart("live/charts/old", NAMED, name="db", version="0.1.0")
+    files |= needing("@stable", {"name": "db", "version": "1.x", "alias": "new"})
+    assert own(files) == real("helm template shop live", files) is not None
+    assert "helm renders charts/old too" in str(*built(files).warnings)
 
 
 @pytest.mark.parametrize(("scheme", "version"), [("http", "nightly"), ("oci", "2025.01.0")])

@@ -51,6 +51,10 @@ class _Subchart(NamedTuple):
     def fits(self, entry: _Dependency) -> bool:
         return self.name == entry.name and (entry.allowed is None or self.version in entry.allowed)
 
+    def is_copy_for(self, entry: _Dependency) -> bool:
+        """True if it lies where helm would put that dependency, in whichever version."""
+        return self.name == entry.name and bool(re.fullmatch(rf"charts/{re.escape(entry.name)}(-v?\d.*\.tgz)?", self.place))
+
 
 def without_remote_schemas(chart: ChartFiles) -> ChartFiles:
     """Returns the chart without the schemas of values that helm could only read with a network. They change no object."""
@@ -86,6 +90,8 @@ def chart_in(files: CommitFiles, path: str, servers: OtherServers, above: tuple[
             if locked and locked not in versions:
                 servers.warnings.append(f"charts/ has {entry.name} {versions[0]}, which counts, and the lock has {locked}")
             continue
+        if _is_sole(entry, entries) and any(subchart.is_copy_for(entry) for subchart in committed):
+            continue
         if entry.repository.startswith("file://"):
             inner = chart_in(files, below(folder, entry.repository.removeprefix("file://")), servers, (*above, folder))
         else:
@@ -98,6 +104,10 @@ def chart_in(files: CommitFiles, path: str, servers: OtherServers, above: tuple[
             subcharts.append(added)
             chart |= {f"{place}/{name}": content for name, content in inner.items()}
     return _with_matches(chart, entries, subcharts, servers.warnings)
+
+
+def _is_sole(entry: _Dependency, entries: list[_Dependency]) -> bool:
+    return sum(other.name == entry.name for other in entries) == 1
 
 
 def _locked(entry: _Dependency, chart: ChartFiles) -> str:
@@ -115,7 +125,10 @@ def _range(entry: _Dependency) -> str:
 
 
 def _with_matches(chart: ChartFiles, entries: list[_Dependency], subcharts: list[_Subchart], warnings: list[str]) -> ChartFiles:
-    """Returns the chart without outdated subcharts. Raises InvalidInput where helm would lose an alias, or choose by chance."""
+    """Returns the chart without outdated copies of a subchart that several dependencies name.
+
+    Raises InvalidInput where helm would lose one of their aliases, or choose by chance.
+    """
     for entry in entries:
         named = [subchart for subchart in subcharts if subchart.name == entry.name]
         fitting = sorted({subchart.version for subchart in named if subchart.fits(entry)})
@@ -124,14 +137,18 @@ def _with_matches(chart: ChartFiles, entries: list[_Dependency], subcharts: list
             raise InvalidInput(f"{subject} fits {' and '.join(fitting)}, and helm takes either: narrow its range")
         if named and not fitting:
             message = f"{subject} does not fit the version {named[0].version} of its chart: correct one of them"
-            if entry.alias or len(named) > 1:
+            if len(named) > 1 or (entry.alias and not _is_sole(entry, entries)):
                 raise InvalidInput(message)
-            warnings.append(message)
+            warnings.append(f"{message}, or helm ignores its alias" if entry.alias else message)
         elif entry.alias and entry.allowed is None:
             warnings.append(f"{subject} has no range of versions, so helm ignores its alias: give it one")
     for subchart in subcharts:
-        is_replaced = any(other.fits(entry) for other in subcharts for entry in entries if entry.name == subchart.name)
-        if is_replaced and not any(map(subchart.fits, entries)):
+        naming = [entry for entry in entries if entry.name == subchart.name]
+        if any(map(subchart.fits, naming)) or not any(other.fits(entry) for other in subcharts for entry in naming):
+            continue
+        if len(naming) == 1:
+            warnings.append(f"helm renders {subchart.place} too, though no dependency names its version {subchart.version}")
+        else:
             warnings.append(f"{subchart.place} is left out, since no dependency names its version {subchart.version}: remove it")
             chart = {path: content for path, content in chart.items() if not f"{path}/".startswith(f"{subchart.place}/")}
     return chart
