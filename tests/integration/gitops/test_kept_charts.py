@@ -27,7 +27,7 @@ from veil.features.gitops.fetch import downloads, fetched_files, web_files
 from veil.features.gitops.fetch.answers import Keeping
 from veil.features.gitops.fetch.downloads import Downloads
 from veil.features.gitops.fetch.fetchd import FetchAnswer
-from veil.features.gitops.fetch.fetched_files import Answer, remove_other_stores, store_of
+from veil.features.gitops.fetch.fetched_files import Answer, store_of, sweep_stores
 from veil.features.gitops.fetch.refs import ResolvedRef
 from veil.features.gitops.fetch.rendering import BuildScope, render
 from veil.features.gitops.fetch.repositories import Repositories
@@ -415,7 +415,7 @@ async def test_a_revert_and_the_correction_of_drift_go_on_in_an_outage(
         push(work, url, "2.0.0", "new")
         assert await synced() != before
         charts.fails_with = 429
-        remove_other_stores(scratch_base, node.store.list("GitSource"))
+        sweep_stores(scratch_base, node.store.list("GitSource"), clock.time_s)
         clock.time_s += 48 * HOUR_S
         push(work, url, "1.x")
         assert await synced() == before

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from veil.api.extension import ApiExtension
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.features.gitops.api import gitops_api
-from veil.features.gitops.fetch.fetched_files import remove_other_stores
+from veil.features.gitops.fetch.fetched_files import sweep_stores
 from veil.features.gitops.node.events import SOURCE_EVENTS
 from veil.features.gitops.node.previews import Previews
 from veil.features.gitops.node.sources import SOURCES, SOURCES_S, Sources
@@ -16,7 +16,7 @@ from veil.node.ports.feature import FeaturePorts
 from veil.node.ports.granted import GitSources
 
 SWEEP_S = 600.0
-"""How often the node removes what deleted sources have fetched, besides after each change of a source."""
+"""How often the node sweeps what sources have fetched, besides after each change of a source."""
 
 
 class GitOpsCapability(Capability):
@@ -27,6 +27,7 @@ class GitOpsCapability(Capability):
         git_sources = node.granted(GitSources)
         self._sources = Sources(mesh=node.mesh, access=node.view.access, store=git_sources.store, acting=node.acting)
         self._store = git_sources.store
+        self._clock = node.clock
         self._folder = settings.directory / "git"
         """The controllers use it too, so a preview has the charts that a sync has."""
         previews = Previews(
@@ -46,7 +47,7 @@ class GitOpsCapability(Capability):
         ]
 
     async def _sweep(self) -> None:
-        await asyncio.to_thread(remove_other_stores, self._folder, self._store.list("GitSource"))
+        await asyncio.to_thread(sweep_stores, self._folder, self._store.list("GitSource"), self._clock.now_s())
 
     def protocols(self) -> Mapping[str, CheckedHandler]:
         return {SOURCES: self._sources.serve, SOURCE_EVENTS: self._sources.events.serve}

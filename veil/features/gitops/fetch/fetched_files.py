@@ -8,6 +8,7 @@ import errno
 import hashlib
 import os
 import shutil
+from collections import Counter, defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -20,6 +21,12 @@ from veil.base.types import Obj
 STORE_MAX_BYTES = 256 << 20
 STORE_MAX_FILES = 4096
 """What one source keeps at most. The files that were used longest ago go first."""
+
+NODE_MAX_BYTES = 2 << 30
+"""What all sources together keep after a sweep of the node."""
+
+BLOCK_BYTES = 4096
+"""A file counts for at least this much of NODE_MAX_BYTES."""
 
 UNUSED_MAX_S = 30 * 86400.0
 """How long a file stays after its last use, so that a revert finds it."""
@@ -74,11 +81,7 @@ class FetchedFiles:
 
     def sweep(self, room_bytes: int = 0) -> bool:
         """Removes old files, and returns whether one more of this size fits. Files that this build has used stay."""
-        files = []
-        for path in self._folder.glob("*"):
-            with suppress(FileNotFoundError):
-                status = path.stat()
-                files.append((status.st_mtime, status.st_size, path))
+        files = _files_in(self._folder)
         size_bytes = room_bytes + sum(size for _, size, _ in files)
         count = len(files)
         for used_s, size, path in sorted(files):
@@ -118,7 +121,35 @@ def store_of(base: Path, source: Obj) -> Path:
     return base / _STORES / hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
 
 
-def remove_other_stores(base: Path, sources: Iterable[Obj]) -> None:
-    """Removes the stores of all sources but these."""
-    for folder in set((base / _STORES).glob("*")) - {store_of(base, source) for source in sources}:
-        shutil.rmtree(folder, ignore_errors=True)
+def sweep_stores(base: Path, sources: Iterable[Obj], now_s: float) -> None:
+    """Removes the stores of all sources but these, old files, and what passes NODE_MAX_BYTES.
+
+    For that limit, the namespace that holds most loses the file that it used longest ago.
+    """
+    namespaces = {store_of(base, source): source["metadata"].get("namespace") for source in sources}
+    files: dict[str, list[tuple[float, int, Path]]] = defaultdict(list)
+    for folder in (base / _STORES).glob("*"):
+        if folder in namespaces:
+            FetchedFiles(folder, now_s).sweep()
+            files[namespaces[folder]] += [(used_s, max(size, BLOCK_BYTES), path) for used_s, size, path in _files_in(folder)]
+        else:
+            shutil.rmtree(folder, ignore_errors=True)
+    held_bytes: Counter[str] = Counter()
+    for namespace, own in files.items():
+        own.sort(reverse=True)
+        held_bytes[namespace] = sum(size for _, size, _ in own)
+    while held_bytes.total() > NODE_MAX_BYTES:
+        [(namespace, _)] = held_bytes.most_common(1)
+        _, size, path = files[namespace].pop()
+        path.unlink(missing_ok=True)
+        held_bytes[namespace] -= size
+
+
+def _files_in(folder: Path) -> list[tuple[float, int, Path]]:
+    """Returns the last use, the size and the path of each file."""
+    files = []
+    for path in folder.glob("*"):
+        with suppress(FileNotFoundError):
+            status = path.stat()
+            files.append((status.st_mtime, status.st_size, path))
+    return files

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from veil.features.gitops.fetch import fetched_files
-from veil.features.gitops.fetch.fetched_files import UNUSED_MAX_S, Answer, FetchedFiles, remove_other_stores, store_of
+from veil.features.gitops.fetch.fetched_files import UNUSED_MAX_S, Answer, FetchedFiles, store_of, sweep_stores
 
 
 @pytest.mark.parametrize(("limit", "value"), [("STORE_MAX_BYTES", 2500), ("STORE_MAX_FILES", 4)])
@@ -42,5 +42,15 @@ def test_a_store_ends_with_its_source(tmp_path: Path) -> None:
     sources = [{"metadata": {"namespace": namespace, "name": "shop", "uid": uid}} for namespace, uid in ("a1", "a2", "b1")]
     for source in sources:
         FetchedFiles(store_of(tmp_path, source), 0).keep("a", Answer(b"a"))
-    remove_other_stores(tmp_path, sources[:1])
+    sweep_stores(tmp_path, sources[:1], 0)
     assert [store_of(tmp_path, source).exists() for source in sources] == [True, False, False]
+
+
+def test_the_namespace_that_holds_most_makes_room_on_the_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(fetched_files, "NODE_MAX_BYTES", 330_000)
+    sizes = [("small", 150_000), ("large", 80_000), ("large", 80_000), ("large", 80_000)]
+    sources = [{"metadata": {"namespace": namespace, "uid": uid}} for uid, (namespace, _) in enumerate(sizes)]
+    for used_s, (_, size) in enumerate(sizes):
+        FetchedFiles(store_of(tmp_path, sources[used_s]), used_s).keep("a", Answer(b"a" * size))
+    sweep_stores(tmp_path, sources, 10)
+    assert [bool(FetchedFiles(store_of(tmp_path, source), 10).answer("a")) for source in sources] == [True, False, True, True]
