@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from veil.api import field_managers
 from veil.base.types import Obj
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
-from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
+from veil.errors import AlreadyExists, Conflict, FieldError, ManifestInvalid, NotFound, RefNotFound, VeilError
 from veil.features.gitops.api import MANAGERS
 from veil.features.gitops.build.random_values import RandomFields
 from veil.features.gitops.build.units import SyncUnit
@@ -223,7 +223,7 @@ class Contents(NamedTuple):
     history_rewritten: bool
     left_out: list[str]
     units: list[SyncUnit]
-    warnings: tuple[()] = ()
+    warnings: tuple[FieldError, ...] = ()
     secrets: tuple[()] = ()
     fresh_s: float | None = None
     wants_stored: bool = False
@@ -242,6 +242,7 @@ class MemoryGit:
         self.wait_s: dict[str, float] = {}
         self.fresh_s: float | None = None
         self.random: RandomFields = ()
+        self.warnings: tuple[FieldError, ...] = ()
 
     def push(self, *objects: Obj, url: str = "file:///srv/shop.git", force: bool = False, **files: Obj | VeilError) -> str:
         """A commit with exactly these objects. ``files``: by folder and name, with __ for a slash."""
@@ -276,11 +277,10 @@ class MemoryGit:
         while one:
             ancestors.append(one)
             one = self.parents[one]
-        return Contents(found, bool(applied) and applied not in ancestors, ["README.md"], self.units, fresh_s=self.fresh_s)
+        is_rewritten = bool(applied) and applied not in ancestors
+        return Contents(found, is_rewritten, ["README.md"], self.units, self.warnings, fresh_s=self.fresh_s)
 
 
 def broken(file: str) -> ManifestInvalid:
     """What building says of a file that cannot be read."""
-    from veil.errors import FieldError
-
     return ManifestInvalid([FieldError("", "kind is missing", file, 3)])

@@ -9,7 +9,7 @@ import pytest
 from tests.unit.controllers.gitsource_doubles import broken, workload
 from tests.unit.controllers.gitsource_world import INTERVAL_S, LONG_S, Killed, World
 from veil.base.types import LABEL_GITSOURCE
-from veil.errors import GitUnavailable, NodeUnavailable
+from veil.errors import FieldError, GitUnavailable, NodeUnavailable
 
 pytestmark = pytest.mark.looptime
 
@@ -488,6 +488,17 @@ async def test_an_error_nobody_foresaw_ends_no_loop(world: World, request_: str)
     await world.pass_by(2 * INTERVAL_S)
     assert (world.api.workloads(), failures) == ({"b", "c"}, 0)
     assert world.api.condition()[:2] == ("True", "Applied")
+
+
+async def test_a_warning_that_replaces_another_gives_one_event(world: World) -> None:
+    world.git.fresh_s = INTERVAL_S
+    world.git.warnings = (FieldError("", "a version is skipped"),)
+    await running(world, workload("a"))
+    world.git.warnings = (FieldError("", "HTTP 429"),)
+    await world.pass_by(5 * INTERVAL_S)
+    await world.restart()
+    await world.pass_by()
+    assert ["429" in note for note in world.api.notes() if "commit" not in note] == [False, True]
 
 
 async def test_failures_are_asked_less_and_less_often(world: World) -> None:

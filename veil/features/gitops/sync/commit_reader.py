@@ -190,7 +190,7 @@ class CommitReader(Generic[R]):
             units=contents.units,
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,
-            warnings=[*warnings, *contents.warnings, *remarks],
+            warnings=[*contents.warnings, *warnings, *remarks],
             secrets=contents.secrets,
             expires_s=math.inf if contents.fresh_s is None else now_s + contents.fresh_s,
         )

@@ -14,6 +14,7 @@ from veil.errors import FieldError, StepWaits, VeilError
 from veil.features.gitops.owner import Identity
 from veil.features.gitops.status import (
     counted,
+    digest_of,
     digests_of,
     display_name,
     inventory_entries,
@@ -140,7 +141,8 @@ class SyncReport:
         if done.left_alone:
             message += f"; left alone because of their marks: {listed(done.left_alone)}"
         if done.warnings:
-            message += f"; warnings: {len(done.warnings)}, see the events"
+            digest = digest_of(list(map(str, done.warnings)))  # other warnings change the condition, and so become events
+            message += f"; warnings: {len(done.warnings)}, see the events (digest {digest})"
         if await self._write(changes, SyncState(True, "Applied", message)):
             for warning in done.warnings[:WARNINGS_MAX]:
                 await self._note("MarksIgnored", str(warning), warning=True)
