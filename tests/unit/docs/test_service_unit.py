@@ -47,6 +47,11 @@ def test_the_node_may_make_the_namespaces_of_containers_and_of_restic() -> None:
     assert not re.search(r"^ProtectHostname=", UNIT.read_text(), re.M)
 
 
+def test_the_node_may_set_the_bit_that_an_fs_group_needs() -> None:
+    assert not named(UNIT, "RestrictSUIDSGID|DynamicUser")
+    assert {"CAP_CHOWN", "CAP_FOWNER", "CAP_FSETID"} <= named(UNIT, "CapabilityBoundingSet")
+
+
 def named(unit: Path, settings: str) -> set[str]:
     return set(" ".join(re.findall(rf"^(?:{settings})=(.*)$", unit.read_text(), re.M)).split())
 

@@ -49,9 +49,9 @@ def restore(
     older one's bytes. Without a terminal it refuses such a backup, unless you give --yes.
 
     A restore writes a sparse file at its full size, which has to fit into the claim. It leaves out sockets, devices, and
-    extended attributes that need root's rights, such as file capabilities. It also leaves out setuid and setgid bits under
-    Veil's systemd unit, and owners if the node does not run as root. restic 0.14 gives no warning of those attributes, and
-    loses the bytes of a link's target that are not UTF-8: set that link again. restic 0.18 keeps them.
+    extended attributes that need root's rights, such as file capabilities. It also leaves out owners if the node does not
+    run as root. restic 0.14 gives no warning of those attributes, and loses the bytes of a link's target that are not UTF-8:
+    set that link again. restic 0.18 keeps them.
 
     Claims of one pod leave a lost node together, each with its own newest backup. A StatefulSet's volume without the annotation
     veil.dev/backup starts empty. Another claim without backups stops the restore: delete it, apply it again and `veil discard`
