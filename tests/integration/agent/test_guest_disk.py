@@ -5,54 +5,20 @@ import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
-from uuid import uuid4
 
 import pytest
 
-from tests.integration.agent.containerd_machine import Machine, desired
-from veil.base.types import NOTHING
+from tests.integration.agent.containerd_machine import Machine
+from tests.integration.agent.guests import lend, run, shell, with_volumes
 from veil.host.agent.plan.keys import DesiredInstance, container_id
 from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
 from veil.host.runtime.machine.mounts import unmount_below
-from veil.model.wire.needs import ContainerResources
-from veil.model.wire.objects import Resources
 from veil.node.conditions.guest_disk import guest_disk_verdict
 
 pytestmark = [
     pytest.mark.runtime,
     pytest.mark.skipif(shutil.which("mkfs.xfs") is None, reason="no mkfs.xfs: apt-get install xfsprogs"),
 ]
-
-
-def with_volumes(number: int, *, own: bool = False, **template: Any) -> DesiredInstance:
-    (plain,) = desired(number).values()
-    mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("scratch", "data")]
-    mounts.append({"name": "data", "mountPath": "/part", "subPath": "part"})
-    volumes = [{"name": "scratch", "emptyDir": {}}, {"name": "data", "claim": {"size": "64Mi"}}]
-    containers = [{**plain.spec["containers"][0], "volumeMounts": mounts}]
-    resources = Resources(containers={"main": ContainerResources(memory_bytes=64 * MIB)})
-    return replace(
-        plain,
-        uid=uuid4().hex,
-        own=own,
-        resources=resources,
-        spec={**plain.spec, "containers": containers, "volumes": volumes, **template},
-    )
-
-
-async def lend(machine: Machine, size_mib: int | None) -> None:
-    machine.share = None if size_mib is None else replace(NOTHING, disk_bytes=size_mib * MIB)
-    await machine.agent.sync_guest_disk()
-
-
-async def run(machine: Machine, *instances: DesiredInstance) -> None:
-    machine.agent.set_desired({instance.key: instance for instance in instances})
-    await machine.until(lambda pids: len(pids) == len(machine.agent.statuses()) == len(instances))
-
-
-async def shell(machine: Machine, instance: DesiredInstance, script: str) -> str:
-    return (await machine.runtime.exec(container_id(instance.key, "main"), ["sh", "-c", script])).output.decode().strip()
 
 
 async def sizes_mib(machine: Machine, instance: DesiredInstance) -> dict[str, int]:

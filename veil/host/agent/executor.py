@@ -52,6 +52,7 @@ from veil.host.agent.status import (
 )
 from veil.host.agent.troubles import Troubles, says_disk_is_full
 from veil.host.agent.volumes.directories import VolumeKind, Volumes
+from veil.host.agent.volumes.fs_group import GroupedClaim
 from veil.host.runtime.images.reference import parse_reference
 from veil.host.runtime.ports import ContainerSpec, JoiningRuntime, Runtime
 from veil.model.manifest.job_policies import forgives_nodes
@@ -130,6 +131,8 @@ class Executor:
             try:
                 if not await self._act(key, plan, action):
                     stuck.add(action.container)
+                elif self._volumes.group_changes.is_under_way(key.text):
+                    break  # no later container may start first
             except (NotFound, Unavailable):
                 raise
             except (VeilError, OSError) as error:
@@ -201,6 +204,8 @@ class Executor:
             return await self._create_with_gpus(key, planned)
         if not await self._images.may_start(image, key, action.id):
             return self._wait_for_image(key, planned, image)
+        if not await self._give_claims_to_group(key, plan):
+            return True  # the next pass goes on with it
         if plan.datasets and not await self._datasets_allow(key, plan, planned.name, starting=planned):
             return False
         self._prepare_logs(key, planned.name)  # again: the cleanup after an earlier Instance of this name may have removed them
@@ -210,6 +215,18 @@ class Executor:
         await self._start(key, plan, action)
         self._troubles.over(key, planned.name)
         return True
+
+    async def _give_claims_to_group(self, key: ReplicaKey, plan: InstancePlan) -> bool:
+        """Does a step of that work before the Instance's first start. Returns True if nothing is left of it."""
+        claims = [
+            GroupedClaim(volume.source, volume.file_group, volume.trusts_root)
+            for volume in plan.volumes
+            if volume.kind is VolumeKind.CLAIM and volume.file_group is not None
+        ]
+        return not claims or self._has_run(key, plan) or await self._volumes.group_changes.step(key, claims)
+
+    def _has_run(self, key: ReplicaKey, plan: InstancePlan) -> bool:
+        return any(self.history(key, planned.name).started for planned in plan.everything)
 
     async def _start(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> None:
         """Starts a container. A refusal counts as one of its runs, unless the node itself has failed, or its disk is full."""
@@ -328,7 +345,7 @@ class Executor:
         return disk.total_bytes - disk.used_bytes < DISK_NEEDED_BYTES
 
     async def _prepare_volumes(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
-        has_run = any(self.history(key, planned.name).started for planned in plan.everything)
+        has_run = self._has_run(key, plan)
         try:
             await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes, has_run=has_run)
         except (Forbidden, NotFound) as error:

@@ -433,6 +433,7 @@ class InstanceReconciler:
             self._on_gone(key)
 
     async def _remove_volumes(self, instance: str, namespace_id: NamespaceId, *, for_good: bool = False) -> None:
+        self._volumes.group_changes.forget(instance)
         async with self._removals.hold(namespace_id, at_most_s=REMOVAL_MAX_S):
             await asyncio.to_thread(self._volumes.remove, instance, for_good=for_good)
         self._volumes.guest_claims.release(instance)

@@ -100,7 +100,8 @@ class PodWriter:
             "supplementalGroups": list(dict.fromkeys(self.plan.containers[0].spec.groups)),
             "sysctls": [{"name": name, "value": value} for name, value in OPEN_TO_ALL_USERS.items()],
         }
-        if any(volume.kind is VolumeKind.CLAIM or volume.file_group is not None for volume in self.plan.volumes):
+        volumes = [volume for volume in self.plan.volumes if volume.kind is not VolumeKind.EMPTY_DIR]
+        if any(volume.kind is VolumeKind.CLAIM or volume.file_group is not None for volume in volumes):
             group = int((self.desired.spec.get("securityContext") or {}).get("fsGroup", CLAIMS_GROUP))
             fields |= {"fsGroup": group, "fsGroupChangePolicy": "OnRootMismatch"}
         return fields

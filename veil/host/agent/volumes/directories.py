@@ -10,6 +10,7 @@ inside a mount can change where a listed path leads.
 import base64
 import os
 import re
+import stat
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -22,6 +23,7 @@ from veil.base.durable import replacing
 from veil.base.types import ObjectId
 from veil.errors import Forbidden, NotFound
 from veil.host.agent.volumes.files import keep_only, make_folder, put_file
+from veil.host.agent.volumes.fs_group import GroupChanges
 from veil.host.agent.volumes.guest_claims import GuestClaims
 from veil.host.agent.volumes.guest_disk import INSTANCES, GuestDisk
 from veil.host.agent.volumes.guest_folders import GuestFolder
@@ -32,6 +34,7 @@ from veil.host.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.host.runtime.locks import ThreadLocks
 from veil.host.runtime.machine.disk_use import remove_tree
 from veil.host.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
+from veil.host.runtime.machine.userns import IDS
 from veil.host.runtime.ports import Mount
 from veil.model.kube_rules.quantity import parse_bytes
 from veil.model.manifest.kubernetes.pods import POD_RULES
@@ -81,6 +84,10 @@ class VolumeKind(StrEnum):
     SECRET = "secret"  # noqa: S105 - a field
 
 
+_GRANTED = (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET)
+"""The files of these kinds are the operator's."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Volume:
     """One volume of an Instance, and where it is on the machine."""
@@ -97,7 +104,9 @@ class Volume:
     file_modes: Mapping[str, int] = field(default_factory=dict)
     """The modes of the files that do not have ``file_mode``, by name."""
     file_group: int | None = None
-    """The files belong to this group, which may read them: the ``fsGroup`` of a template with ``podRules``."""
+    """The files belong to this group: the ``fsGroup`` of a template with ``podRules``."""
+    trusts_root: bool = False
+    """True if a claim's files keep their group while its top folder has ``file_group``: the policy OnRootMismatch."""
     read_only: bool = False
     export: str = ""
     """What an nfs volume mounts, as SERVER:/DIRECTORY."""
@@ -144,7 +153,7 @@ def volumes_of(
     volumes: dict[str, Volume] = {}
     mounts = [container for kind in ("containers", "initContainers") for container in template.get(kind) or ()]
     mounts = [mount for container in mounts for mount in container.get("volumeMounts") or () if mount.get("subPath")]
-    group: Any = (template.get("securityContext") or {}).get("fsGroup") if POD_RULES in template else None
+    security = (template.get("securityContext") or {}) if POD_RULES in template else {}
     for entry in template.get("volumes") or ():
         name = str(entry["name"])
         (kind,) = [kind for kind in VolumeKind if kind.value in entry]
@@ -168,7 +177,7 @@ def volumes_of(
             source = claims.parent / directory.path
             limit = max(limit, directory.size_bytes)
         is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
-        has_group = group is not None and kind in (VolumeKind.CONFIG, VolumeKind.SECRET)
+        has_group = "fsGroup" in security and kind not in _GRANTED and not spec.get("readOnly")
         readable = GROUP_READS if has_group else 0
         volumes[name] = Volume(
             name=name,
@@ -179,7 +188,8 @@ def volumes_of(
             limit_bytes=limit,
             file_mode=int(spec.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777 | readable,
             file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (spec.get("modes") or {}).items()},
-            file_group=int(group) if has_group else None,
+            file_group=_group_id(security["fsGroup"]) if has_group else None,
+            trusts_root=security.get("fsGroupChangePolicy") == "OnRootMismatch",
             read_only=is_of_files or bool(dataset) or bool(spec.get("readOnly", False)),
             export=export,
             dataset=dataset,
@@ -189,6 +199,12 @@ def volumes_of(
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return volumes
+
+
+def _group_id(value: Any) -> int:
+    if not 0 <= (group := int(value)) < IDS:
+        raise ValueError("an fsGroup is invalid")
+    return group
 
 
 def _dataset_name(spec: Mapping[str, Any]) -> str:
@@ -239,7 +255,6 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
             source = source / sub_path if volume.files else volume.parts[sub_path]
         follows = entry.get("mountPropagation", "None") == "HostToContainer"
         has_image_files = volume.image_files and not sub_path
-        is_granted = volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET)
         mounts.append(
             Mount(
                 source=source,
@@ -247,7 +262,7 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
                 read_only=read_only,
                 follows=follows,
                 image_files=has_image_files,
-                is_granted=is_granted,
+                is_granted=volume.kind in _GRANTED,
             )
         )
     return tuple(sorted(mounts, key=lambda mount: mount.destination))
@@ -271,6 +286,7 @@ class Volumes:
         self.made_claims = MadeClaims(self._root.with_name(CLAIMS))
         self.guests = guests or GuestDisk(root.parent)
         self.guest_claims = GuestClaims(self._root.with_name(CLAIMS), self.guests)
+        self.group_changes = GroupChanges()
         self._host_paths = frozenset(host_paths)
         self.nfs = nfs or NfsMounts()
         self._make_memory = make_memory
@@ -340,7 +356,7 @@ class Volumes:
         for volume in volumes:
             if volume.kind is VolumeKind.HOST_PATH:
                 self._check(volume)
-            if volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET, VolumeKind.CLAIM):
+            if volume.kind in (*_GRANTED, VolumeKind.CLAIM):
                 self._mount_parts(volume)
                 continue
             if volume.in_memory:
@@ -348,6 +364,9 @@ class Volumes:
             if not volume.source.is_dir():
                 volume.source.mkdir(parents=True)
                 volume.source.chmod(0o755 if volume.files else 0o777)
+                if volume.kind is VolumeKind.EMPTY_DIR and volume.file_group is not None and os.geteuid() == 0:
+                    os.chown(volume.source, -1, volume.file_group)
+                    volume.source.chmod(0o777 | stat.S_ISGID)
             _fill(volume)
             self._mount_parts(volume)
 

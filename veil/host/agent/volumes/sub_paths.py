@@ -53,7 +53,7 @@ def _opened(volume: Path, parts: tuple[str, ...]) -> Iterator[int]:
             except FileNotFoundError:
                 os.mkdir(part, dir_fd=current)
                 inner = os.open(part, _OPEN, dir_fd=current)
-                os.chmod(f"/proc/self/fd/{inner}", EVERYBODYS)
+                os.chmod(f"/proc/self/fd/{inner}", EVERYBODYS | os.fstat(current).st_mode & stat.S_ISGID)
             os.close(current)
             current = inner
             if stat.S_ISLNK(os.fstat(current).st_mode):

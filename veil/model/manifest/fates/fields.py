@@ -89,7 +89,6 @@ _IGNORED: Mapping[str, tuple[Any, ...]] = {
     "PodSpec.readinessGates": ("Veil sets no such conditions: a pod is ready when its containers are",),
     "PodSpec.os": ("all nodes run Linux", ({"name": "linux"},)),
     "PodSpec.overhead": ("a node reserves what the containers ask for",),
-    "PodSecurityContext.fsGroupChangePolicy": ("the node decides when it changes the owners of files", always),
     "Toleration.operator": ("a pod tolerates a taint only by its key and value: write both", _names_a_value),
     "Toleration.tolerationSeconds": ("a pod tolerates a taint without a time limit", _is_set_by_kubernetes),
     "Toleration.effect": (

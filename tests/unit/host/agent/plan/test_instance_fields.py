@@ -32,8 +32,9 @@ ELSEWHERE = {
     **{
         f"{where}securityContext.{name}": _ALWAYS
         for where in ("", "containers.", "initContainers.")
-        for name in ("privileged", "allowPrivilegeEscalation", "procMount", "seccompProfile", "fsGroupChangePolicy")
+        for name in ("privileged", "allowPrivilegeEscalation", "procMount", "seccompProfile")
     },
+    "securityContext.fsGroupChangePolicy": "counts with podRules: tests/unit/host/agent/volumes/test_fs_group.py",
     **{f"volumes.secret.{name}": _IN_PLACE for name in ("secretName", "items", "optional")},
     **{f"volumes.{name}.": _IN_PLACE for name in ("configMap", "projected", "persistentVolumeClaim", "downwardAPI")},
     **{f"{kind}.{name}.": _IN_PLACE for kind in ("containers", "initContainers") for name in ("env.valueFrom", "envFrom")},

@@ -90,6 +90,11 @@ def mount_read_only(source: Path, point: Path) -> None:
     _move(tree, point)
 
 
+def open_alone(source: Path) -> int:
+    """Returns a descriptor, to be closed, from which no path leads above ``source`` or into another mount. Raises OSError."""
+    return _clone(source, 0)
+
+
 def _clone_mapped(source: Path) -> int:
     tree = _clone(source, _AT_RECURSIVE)
     try:

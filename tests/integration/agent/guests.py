@@ -1,0 +1,42 @@
+"""Runs guests with volumes on a :class:`Machine`."""
+
+from dataclasses import replace
+from typing import Any
+from uuid import uuid4
+
+from tests.integration.agent.containerd_machine import Machine, desired
+from veil.base.types import NOTHING
+from veil.host.agent.plan.keys import DesiredInstance, container_id
+from veil.host.runtime.machine.fixed_disk import MIB
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
+
+
+def with_volumes(number: int, *, own: bool = False, **template: Any) -> DesiredInstance:
+    (plain,) = desired(number).values()
+    mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("scratch", "data")]
+    mounts.append({"name": "data", "mountPath": "/part", "subPath": "part"})
+    volumes = [{"name": "scratch", "emptyDir": {}}, {"name": "data", "claim": {"size": "64Mi"}}]
+    containers = [{**plain.spec["containers"][0], "volumeMounts": mounts}]
+    resources = Resources(containers={"main": ContainerResources(memory_bytes=64 * MIB)})
+    return replace(
+        plain,
+        uid=uuid4().hex,
+        own=own,
+        resources=resources,
+        spec={**plain.spec, "containers": containers, "volumes": volumes, **template},
+    )
+
+
+async def lend(machine: Machine, size_mib: int | None) -> None:
+    machine.share = None if size_mib is None else replace(NOTHING, disk_bytes=size_mib * MIB)
+    await machine.agent.sync_guest_disk()
+
+
+async def run(machine: Machine, *instances: DesiredInstance) -> None:
+    machine.agent.set_desired({instance.key: instance for instance in instances})
+    await machine.until(lambda pids: len(pids) == len(machine.agent.statuses()) == len(instances))
+
+
+async def shell(machine: Machine, instance: DesiredInstance, script: str) -> str:
+    return (await machine.runtime.exec(container_id(instance.key, "main"), ["sh", "-c", script])).output.decode().strip()
