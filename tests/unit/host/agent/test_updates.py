@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from veil.host.agent.plan.references import in_place
-from veil.host.agent.volumes.files import keep_only, put_file
+from veil.host.agent.volumes.files import VolumeFile, keep_only, put_file
 
 pytestmark = pytest.mark.looptime
 
@@ -79,8 +79,8 @@ def test_links_in_a_volume_lead_nowhere(tmp_path):
     (outside / "file").write_text("kept")
     (volume / "file").symlink_to(outside / "file")
     (volume / "folder").symlink_to(outside)
-    put_file(volume, "file", b"new", 0o444)
+    put_file(volume, "file", VolumeFile(b"new", 0o444))
     with pytest.raises(NotADirectoryError):
-        put_file(volume, "folder/file", b"new", 0o444)
+        put_file(volume, "folder/file", VolumeFile(b"new", 0o444))
     keep_only(volume, {"file"})
     assert ((volume / "file").read_text(), (outside / "file").read_text()) == ("new", "kept")

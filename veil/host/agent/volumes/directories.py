@@ -22,7 +22,8 @@ from uuid import UUID
 from veil.base.durable import replacing
 from veil.base.types import ObjectId
 from veil.errors import Forbidden, NotFound
-from veil.host.agent.volumes.files import keep_only, make_folder, put_file
+from veil.host.agent.volumes.data_link import is_plain, publish
+from veil.host.agent.volumes.files import VolumeFile, keep_only, make_folder, put_file
 from veil.host.agent.volumes.fs_group import GroupChanges
 from veil.host.agent.volumes.guest_claims import GuestClaims
 from veil.host.agent.volumes.guest_disk import INSTANCES, GuestDisk
@@ -87,6 +88,8 @@ class VolumeKind(StrEnum):
 _GRANTED = (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET)
 """The files of these kinds are the operator's."""
 
+_OF_FILES = (VolumeKind.CONFIG, VolumeKind.SECRET)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Volume:
@@ -120,6 +123,15 @@ class Volume:
     """The paths in a volume of files at which containers mount other volumes, each with whether it is a file."""
     parts: Mapping[str, Path] = field(default_factory=dict)
     """The mount points of the parts that containers get instead of the whole volume, by their paths in it."""
+    file_parts: tuple[str, ...] = ()
+    """The subPaths of a volume of files. Containers get them from ``copies``."""
+    has_data_link: bool = False
+    """True if its files have a kubelet's layout (:mod:`veil.host.agent.volumes.data_link`)."""
+
+    @property
+    def copies(self) -> Path:
+        """The folder with the files of subPaths: in the volume their folders are replaced, and a container may leave links."""
+        return self.source.with_name(f".{self.name}.parts")
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,7 +170,7 @@ def volumes_of(
         name = str(entry["name"])
         (kind,) = [kind for kind in VolumeKind if kind.value in entry]
         spec = entry[kind.value]
-        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or spec.get("medium") == "Memory"
+        in_memory = kind in _OF_FILES or spec.get("medium") == "Memory"
         source = Path(spec["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
         export = f"{spec['server']}:{spec['path']}" if kind is VolumeKind.NFS else ""
         source = nfs(export) or NOWHERE if export else source
@@ -169,7 +181,7 @@ def volumes_of(
         files = {str(file): str(content).encode() for file, content in (spec.get("files") or {}).items()}
         files |= {str(file): base64.b64decode(content) for file, content in (spec.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
-        if name in volumes or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
+        if name in volumes or "/" in name or name.startswith(".") or any(part in ("", ".", "..") for part in (name, *parts)):
             raise ValueError("the name of a volume or file is invalid")
         size = spec.get("size") if kind is VolumeKind.CLAIM else spec.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
         limit = 0 if size is None else parse_bytes(size)
@@ -177,6 +189,7 @@ def volumes_of(
             source = claims.parent / directory.path
             limit = max(limit, directory.size_bytes)
         is_of_files = bool(files or (kind is VolumeKind.SECRET and template.get("once")))
+        sub_paths = [str(mount["subPath"]) for mount in mounts if mount["name"] == name]
         has_group = "fsGroup" in security and kind not in _GRANTED and not spec.get("readOnly")
         readable = GROUP_READS if has_group else 0
         volumes[name] = Volume(
@@ -196,7 +209,9 @@ def volumes_of(
             must_be=str(spec.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
             image_files=kind is VolumeKind.CLAIM and bool(spec.get("imageFiles", False)),
             places=_places_in(template, name) if is_of_files or kind is VolumeKind.SECRET else {},
-            parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
+            parts={} if files else _parts(home, name, sub_paths),
+            file_parts=tuple(sub_paths) if files else (),
+            has_data_link=POD_RULES in template and kind in _OF_FILES and not any(file.startswith("..") for file in files),
         )
     return volumes
 
@@ -250,9 +265,9 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
         read_only = bool(entry.get("readOnly", False)) or volume.read_only
         source = volume.source
         if sub_path := str(entry.get("subPath", "")):
-            if volume.files and not any(file == sub_path or file.startswith(f"{sub_path}/") for file in volume.files):
+            if volume.files and not any(_is_within(file, sub_path) for file in volume.files):
                 raise ValueError("a subPath is invalid")
-            source = source / sub_path if volume.files else volume.parts[sub_path]
+            source = volume.copies / sub_path if volume.files else volume.parts[sub_path]
         follows = entry.get("mountPropagation", "None") == "HostToContainer"
         has_image_files = volume.image_files and not sub_path
         mounts.append(
@@ -266,6 +281,10 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
             )
         )
     return tuple(sorted(mounts, key=lambda mount: mount.destination))
+
+
+def _is_within(file: str, sub_path: str) -> bool:
+    return file == sub_path or file.startswith(f"{sub_path}/")
 
 
 class Volumes:
@@ -338,12 +357,16 @@ class Volumes:
             for volume in volumes:
                 if volume.kind is not VolumeKind.SECRET or not volume.source.is_dir():
                     continue
-                is_writable = volume.source.stat().st_mode & 0o002  # it never had a file, and keeps those of containers
+                is_writable = _is_writable(volume)
                 if volume.files and is_writable:
                     volume.source.chmod(0o755)
                 if volume.files or not is_writable:
                     _fill(volume)
-                    keep_only(volume.source, {*volume.files, *volume.places})
+                    layout = [path.name for path in volume.source.glob("..*") if volume.has_data_link]
+                    points = [path for path, is_file in volume.places.items() if is_file]
+                    keep_only(volume.source, {*volume.files, *points, *layout})
+                    if volume.file_parts:
+                        keep_only(volume.copies, volume.files)
 
     def write_hosts(self, file: HostsFile) -> None:
         """Writes a hosts file; it has a few bytes, so the event loop may call this. Raises OSError."""
@@ -456,14 +479,28 @@ def _fill(volume: Volume) -> None:
 
     A mount point that was replaced would lose its mount. Blocks. Raises OSError.
     """
-    for name, content in volume.files.items():
-        if name not in volume.places or not os.path.lexists(volume.source / name):
-            put_file(volume.source, name, content, volume.file_modes.get(name, volume.file_mode), volume.file_group)
+    files = {
+        path: VolumeFile(content, volume.file_modes.get(path, volume.file_mode), volume.file_group)
+        for path, content in volume.files.items()
+    }
     for path, is_file in volume.places.items():
         if not is_file:
             make_folder(volume.source, path)
         elif not os.path.lexists(volume.source / path):
-            put_file(volume.source, path, b"", FILE_MODE)
+            put_file(volume.source, path, files.get(path, VolumeFile(b"", FILE_MODE)))
+    for path, file in files.items():
+        if path not in volume.places and (not volume.has_data_link or is_plain(volume.source, path)):
+            put_file(volume.source, path, file)
+        if any(_is_within(path, sub_path) for sub_path in volume.file_parts):
+            volume.copies.mkdir(exist_ok=True)
+            put_file(volume.copies, path, file)
+    if volume.has_data_link and (files or not _is_writable(volume)):
+        publish(volume.source, files)
+
+
+def _is_writable(volume: Volume) -> bool:
+    """True if a volume of files never had one. It then keeps those of containers."""
+    return bool(volume.source.stat().st_mode & stat.S_IWOTH)
 
 
 def _files_of(volume: Mapping[str, Any]) -> set[str]:

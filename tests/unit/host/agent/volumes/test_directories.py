@@ -153,6 +153,7 @@ async def test_what_a_killed_agent_left_is_swept(host: Any) -> None:
     "volume",
     [
         {"name": "../x", "emptyDir": {}},
+        {"name": ".conf.parts", "emptyDir": {"medium": "Memory"}},
         {"name": "a", "config": {"files": {"../../x": "y"}}},
         {"name": "a"},
         {"name": "a", "emptyDir": {}, "hostPath": {"path": "/etc"}},
