@@ -1,5 +1,8 @@
 """Runs guests with volumes on a :class:`Machine`."""
 
+import fcntl
+import os
+import struct
 from dataclasses import replace
 from typing import Any
 from uuid import uuid4
@@ -7,9 +10,11 @@ from uuid import uuid4
 from tests.integration.agent.containerd_machine import Machine, desired
 from veil.base.types import NOTHING
 from veil.host.agent.plan.keys import DesiredInstance, container_id
-from veil.host.runtime.machine.fixed_disk import MIB
+from veil.host.runtime.machine.fixed_disk import MIB, FixedDisk
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Resources
+
+SHUT_DOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 
 def with_volumes(number: int, *, own: bool = False, **template: Any) -> DesiredInstance:
@@ -40,3 +45,11 @@ async def run(machine: Machine, *instances: DesiredInstance) -> None:
 
 async def shell(machine: Machine, instance: DesiredInstance, script: str) -> str:
     return (await machine.runtime.exec(container_id(instance.key, "main"), ["sh", "-c", script])).output.decode().strip()
+
+
+def shut_down(disk: FixedDisk) -> None:
+    """XFS drops all that it has not made durable, and fails every call, as after an I/O error."""
+    assert disk.is_mounted()
+    handle = os.open(disk.point, os.O_RDONLY)
+    fcntl.ioctl(handle, SHUT_DOWN, struct.pack("I", WITHOUT_FLUSH))
+    os.close(handle)

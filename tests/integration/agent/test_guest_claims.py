@@ -1,9 +1,7 @@
 """The guests' file system and the claims on it, without containers: sizes, trimming, crashes and power cuts."""
 
-import fcntl
 import os
 import shutil
-import struct
 import subprocess
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
@@ -15,17 +13,18 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
+from tests.integration.agent.guests import shut_down
 from tests.waiting import blocking_until
 from veil.base.types import NOTHING
 from veil.errors import Conflict
 from veil.host.agent.volumes import guest_claims
 from veil.host.agent.volumes.data_directories import KEPT_S, DataDirectories, KeptData
 from veil.host.agent.volumes.guest_claims import GuestClaims
-from veil.host.agent.volumes.guest_disk import GuestDisk, check_size, is_lent
+from veil.host.agent.volumes.guest_disk import FAILED, GuestDisk, check_size, is_lent
 from veil.host.agent.volumes.made_claims import MadeClaims
 from veil.host.runtime.machine import fixed_disk
 from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
-from veil.host.runtime.machine.mounts import mount_tmpfs, unmount_below
+from veil.host.runtime.machine.mounts import mount_tmpfs, mounts_below, unmount_below
 from veil.host.runtime.machine.trees import sync_disk
 
 pytestmark = [
@@ -34,7 +33,6 @@ pytestmark = [
 ]
 
 ROWS = os.urandom(MIB)
-SHUT_DOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 
 class Crash(Exception):
@@ -66,11 +64,7 @@ class Lender:
         self.claims.release("guest")
 
     def cut_power(self) -> None:
-        """XFS drops all that it has not made durable."""
-        assert self.disk.is_mounted()
-        handle = os.open(self.disk.point, os.O_RDONLY)
-        fcntl.ioctl(handle, SHUT_DOWN, struct.pack("I", WITHOUT_FLUSH))
-        os.close(handle)
+        shut_down(self.disk)
         unmount_below(self.disk.point)
         self.disk.point.rmdir()  # a container that starts beside the test has a copy of the mount, which would keep it alive
         attached = ["losetup", "--associated", str(self.disk.file)]
@@ -191,6 +185,23 @@ async def test_an_unmounted_claim_is_missing_and_only_its_deletion_removes_it(le
     await a_week_without_a_name()
     lender.lend(None)
     assert not [*root.glob("a1*"), *lender.directory.glob("share*")]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_after_an_io_error_it_comes_back_once_no_program_has_it_open(lender: Lender, restarts: bool) -> None:
+    with (lender.data / "rows").open():
+        shut_down(lender.disk)
+        (lender.start if restarts else lender.guests.sync)()
+        await lender.claims.sync()
+        assert (lender.guests.problem, MadeClaims(lender.directory / "claims").is_missing(lender.data)) == (FAILED, True)
+    blocking_until(lambda: lender.lend(1024) and not lender.guests.problem, 30, what="it is mounted again")
+    assert (lender.has_rows(), lender.guests.has_failed) == (True, False)
+
+
+async def test_after_an_io_error_a_reset_can_unmount_it(lender: Lender) -> None:
+    shut_down(lender.disk)
+    lender.disk.unmount()
+    assert not mounts_below(lender.directory)
 
 
 async def test_a_lost_file_system_gives_no_empty_claim(lender: Lender) -> None:

@@ -9,10 +9,12 @@ from pathlib import Path
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine
-from tests.integration.agent.guests import lend, run, shell, with_volumes
+from tests.integration.agent.guests import lend, run, shell, shut_down, with_volumes
+from tests.waiting import until
 from veil.host.agent.plan.keys import DesiredInstance, container_id
 from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
 from veil.host.runtime.machine.mounts import unmount_below
+from veil.host.runtime.machine.trees import sync_disk
 from veil.node.conditions.guest_disk import guest_disk_verdict
 
 pytestmark = [
@@ -121,3 +123,32 @@ async def test_after_a_reboot_a_guest_waits_for_the_mount_and_finds_its_files(ma
     await run(machine, guest)
     assert await shell(machine, guest, "cat /data/a /scratch/a; test -e /a || echo new root") == "1\n2\nnew root"
     assert (await sizes_mib(machine, guest))["/etc/resolv.conf"] == 512
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_after_an_io_error_guests_restart_on_their_files_and_nothing_else_does(machine: Machine, restarts: bool) -> None:
+    await lend(machine, 512)
+    guest, owners = with_volumes(1, network="bridge", shareProcessNamespace=True), with_volumes(2, own=True)
+    main = guest.spec["containers"][0]
+    guest.spec["initContainers"] = [{**main, "name": "first", "command": ["true"]}]
+    job = with_volumes(3, containers=[{**main, "command": ["true"]}], restartPolicy="Never")
+    wanted = {instance.key: instance for instance in (guest, owners, job)}
+
+    async def is_settled(guests_restarts: int) -> bool:
+        await machine.agent.sync_guest_disk()
+        seen = {key: (status.phase, status.restarts) for key, status in machine.agent.statuses().items()}
+        return seen == {guest.key: ("Running", guests_restarts), owners.key: ("Running", 0), job.key: ("Succeeded", 0)}
+
+    machine.agent.set_desired(wanted)
+    await until(lambda: is_settled(0), 30, state=machine.agent.statuses)
+    await shell(machine, guest, "echo 1 > /data/a; echo 2 > /scratch/a; echo 3 > /part/a")
+    sync_disk(machine.volumes.guests.disk.point)
+    shut_down(machine.volumes.guests.disk)
+    if restarts:
+        await machine.agent.close()
+        machine.agent = machine.new_agent()
+        await machine.agent.start()
+        machine.agent.set_desired(wanted)
+    await until(lambda: is_settled(1), 30, every_s=0.2, state=machine.agent.statuses)
+    assert await shell(machine, guest, "touch /new /data/new && cat /data/a /scratch/a /part/a") == "1\n2\n3"
+    assert reason(machine) == "Mounted"

@@ -89,8 +89,9 @@ ADVICE_BY_REASON = {
     "EpochMissing": "see KeysReady",
     "NotPublished": HOW_TO_BE_DIALLED,
     "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
-    "GuestDiskFailed": "no new guest comes meanwhile; free disk or lend less; if the mount fails, see `dmesg`, and "
-    "run `xfs_repair` on that file while the node is stopped",
+    "GuestDiskFailed": "no new guest comes meanwhile; free disk or lend less. After an I/O error the node mounts it again: "
+    "end your own programs that use share/. If the mount fails, see `dmesg`, stop the node, unmount share/ if it is mounted, and "
+    "run `xfs_repair` on that file",
     "GuestsOnHostDisk": "they began before the share, or the node's log says why a claim did not move; ask their owners to "
     "stop and start them, or drain the node",
     "NoCdiFile": "install NVIDIA's Container Toolkit, and run `nvidia-ctk cdi generate --output=/var/run/cdi/nvidia.yaml` "

@@ -242,9 +242,12 @@ class Agent:
             self._queue.add(key)
 
     async def sync_guest_disk(self) -> None:
-        """Adjusts the guests' file system to the share that the node lends."""
+        """Adjusts the guests' file system to the share that the node lends. After an I/O error, has the guests leave it."""
         if self._volumes.guests.needs_care:
             await asyncio.to_thread(self._volumes.guests.sync)
+        if self._volumes.guests.has_failed:
+            for key in self._assignments.all():
+                self._queue.add(key)
 
     def review_datasets(self) -> None:
         """Looks at once at the Instances with datasets, because their rules have changed."""

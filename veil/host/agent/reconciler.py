@@ -127,6 +127,8 @@ class InstanceReconciler:
             plan = replace(self._datasets.limited(plan), template_digest=template_digest(desired))
             await self._datasets.hold_if_reviewed(desired.key.text)
             await self._enforce_dataset_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
+        if self._volumes.is_on_failed_disk(desired.key.text, plan.volumes):
+            await self._leave_failed_disk(desired.key, plan)
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
@@ -325,6 +327,15 @@ class InstanceReconciler:
         pause = self._evictions.record(key, eviction)
         for planned in plan.everything:
             self._troubles.set(key, planned.name, pause)
+
+    async def _leave_failed_disk(self, key: ReplicaKey, plan: InstancePlan) -> None:
+        """Kills and removes the containers, because also one that has ended keeps its root mounted. Volumes and logs stay."""
+        self._prober.forget(key)
+        await self._containers.stop_all(filter(is_running, await self._containers.of(key)), grace_s=0)
+        await self._decide(key, plan)  # records how they have ended
+        await self._containers.remove_all(key, await self._containers.of(key), grace_s=0)
+        self._volumes.group_changes.forget(key.text)
+        await asyncio.to_thread(self._volumes.unmount_parts, key.text)
 
     async def _restart(self, key: ReplicaKey, plan: InstancePlan, grace_s: float) -> None:
         """Ends the Instance for a restart. It forgets the restart counts first: a crash must not leave them to the new run."""

@@ -41,12 +41,12 @@ def keep(path: Path) -> None:
 
 
 def read(path: Path, at_most_bytes: int = LAST_WORDS_MAX_BYTES) -> bytes:
-    """Returns the end of the file; nothing if there is none."""
+    """Returns the end of the file; nothing if there is none, or if its disk has failed."""
     try:
         with path.open("rb") as file:
             file.seek(max(0, os.fstat(file.fileno()).st_size - at_most_bytes))
             return file.read(at_most_bytes)
-    except FileNotFoundError:
+    except OSError:
         return b""
 
 

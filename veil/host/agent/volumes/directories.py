@@ -26,7 +26,7 @@ from veil.host.agent.volumes.data_link import is_plain, publish
 from veil.host.agent.volumes.files import VolumeFile, keep_only, make_folder, put_file
 from veil.host.agent.volumes.fs_group import GroupChanges
 from veil.host.agent.volumes.guest_claims import GuestClaims
-from veil.host.agent.volumes.guest_disk import INSTANCES, GuestDisk
+from veil.host.agent.volumes.guest_disk import INSTANCES, GuestDisk, is_lent
 from veil.host.agent.volumes.guest_folders import GuestFolder
 from veil.host.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
 from veil.host.agent.volumes.made_claims import MadeClaims
@@ -326,6 +326,16 @@ class Volumes:
     def guest_folder(self, instance: str) -> GuestFolder | None:
         """Returns an Instance's folder on the guests' file system; None if it writes on the host's disk. Does not block."""
         return GuestFolder(self.guests.folder(INSTANCES, instance)) if (self.home(instance) / "disk").is_symlink() else None
+
+    def is_on_failed_disk(self, instance: str, volumes: Iterable[Volume]) -> bool:
+        """True if the guests' file system has failed, and has files of the Instance. Does not block."""
+        homes = (volume.source.parent for volume in volumes if volume.kind is VolumeKind.CLAIM)
+        return self.guests.has_failed and (self.guest_folder(instance) is not None or any(map(is_lent, homes)))
+
+    def unmount_parts(self, instance: str) -> None:
+        """Unmounts the subPaths of an Instance without containers. :meth:`prepare` mounts them again."""
+        with self._instances[instance]:
+            self._unmake_memory(self.home(instance) / PARTS)
 
     def prepare_guest(self, instance: str, containers: Iterable[str]) -> None:
         """Puts an Instance on the guests' file system, before anything else is made for it. Raises NotFound, OSError."""

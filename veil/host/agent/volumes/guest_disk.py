@@ -33,6 +33,8 @@ RETRY_SYNCS = 15
 MARGIN_BYTES = 64 * MIB
 """What stays free while guests hold more than a smaller share, so that their programs can end in good order."""
 
+FAILED = "an I/O error has shut it down, and programs still have it open"
+
 
 def size_for(disk_bytes: int) -> int:
     """Returns the size of the file system for a share's disk."""
@@ -103,6 +105,8 @@ class GuestDisk:
         """Why guests write on the host's disk although there is a share."""
         self.problem = ""
         """Why the file system is not mounted, or lacks its size."""
+        self.has_failed = False
+        """True from an I/O error until the file system is mounted again. Guests have to let go of it for that."""
         self.used_bytes = 0
         """What was in use at the last :meth:`sync`."""
         self.unspent_bytes: int | None = None
@@ -144,6 +148,9 @@ class GuestDisk:
             except OSError as error:
                 reason = error.strerror or str(error)
                 self._pause = RETRY_SYNCS
+                if self.disk.has_failed():
+                    reason = FAILED
+                    self._pause = 0
                 self._failed_for = share
                 if reason not in (self.problem, self.obstacle):
                     log.warning("the guests' file system %s: %s", self.disk.file, reason)
@@ -155,6 +162,7 @@ class GuestDisk:
                     problem = ""
                     obstacle = reason
             self.problem = problem
+            self.has_failed = self.has_failed and bool(problem) and not self.disk.is_mounted()
             self._measure()
             if self._is_usable:
                 self.obstacle = obstacle
@@ -163,6 +171,9 @@ class GuestDisk:
         disk = self.disk
         size_bytes = None if share is None else size_for(share.disk_bytes)
         if disk.file.exists():
+            if disk.has_failed() and not self.has_failed:
+                log.warning("the guests' file system %s has shut down after an I/O error, and is mounted again", disk.file)
+                self.has_failed = True
             if self._settled is None or not disk.is_mounted():
                 disk.mount()
             if (share == NOTHING or self._is_outgrown(size_bytes)) and not _holds_anything(disk):

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from veil.base.durable import sync_folder
 from veil.base.processes import libc, subprocesses
+from veil.host.runtime.machine.mounts import unmount
 from veil.host.runtime.machine.programs import search_path
 
 MIB = 1 << 20
@@ -50,6 +51,14 @@ class FixedDisk:
 
     def is_mounted(self) -> bool:
         return self.file.exists() and os.path.ismount(self.point)
+
+    def has_failed(self) -> bool:
+        """True if the file system is mounted, but has shut itself down after an I/O error. It then does not count as mounted."""
+        try:
+            self.point.stat()
+        except OSError as error:
+            return error.errno == errno.EIO
+        return False
 
     def size_bytes(self) -> int:
         """Returns how much the mounted file system can hold."""
@@ -96,7 +105,12 @@ class FixedDisk:
             draft.unlink(missing_ok=True)
 
     def mount(self) -> None:
-        """Mounts the file system, unless it is mounted. Its loop device goes with the last mount."""
+        """Mounts the file system, unless it is mounted. Its loop device goes with the last mount.
+
+        One that has failed replays its journal. It stays failed while any other mount or open file of it is left.
+        """
+        if self.has_failed():
+            self.unmount()
         self._mount(self.file)
 
     def resize(self, size_bytes: int) -> None:
@@ -148,7 +162,9 @@ class FixedDisk:
 
     def unmount(self) -> None:
         """Unmounts the file system, if it is mounted. Its data stays in the file."""
-        if os.path.ismount(self.point):
+        if self.has_failed():
+            unmount(self.point)
+        elif os.path.ismount(self.point):
             queue = self._device() / "queue"
             libc.call("umount2", bytes(self.point), 0, about=self.point)
             with suppress(OSError):  # the setting would hold for the loop device's next user
