@@ -86,7 +86,7 @@ When the machine's memory runs out:
   - tests/integration/runtime/guests/test_guest_view.py::test_a_guest_keeps_what_programs_need
   - tests/unit/host/runtime/containerd/isolation/test_guest_files.py
 "Disk (`df`)":
-  - tests/integration/agent/test_guest_disk.py::test_no_mount_of_a_guest_moves_with_the_hosts_disk
+  - tests/integration/agent/volumes/test_guest_disk.py::test_no_mount_of_a_guest_moves_with_the_hosts_disk
 "`resourceFieldRef` without a limit":
   - tests/unit/host/agent/plan/test_addresses.py::test_a_guest_without_limits_is_told_the_share
 "With `hostPID`":

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from tests.integration.agent.guests import lend, run, shell, with_volumes
+from tests.integration.agent.volumes.guests import lend, run, shell, with_volumes
 from tests.waiting import until
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.agent.plan.references import in_place

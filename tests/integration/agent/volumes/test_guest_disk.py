@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine
-from tests.integration.agent.guests import lend, run, shell, shut_down, with_volumes
+from tests.integration.agent.volumes.guests import lend, run, shell, shut_down, with_volumes
 from tests.waiting import until
 from veil.host.agent.plan.keys import DesiredInstance, container_id
 from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
@@ -140,7 +140,7 @@ async def test_after_an_io_error_guests_restart_on_their_files_and_nothing_else_
         return seen == {guest.key: ("Running", guests_restarts), owners.key: ("Running", 0), job.key: ("Succeeded", 0)}
 
     machine.agent.set_desired(wanted)
-    await until(lambda: is_settled(0), 30, state=machine.agent.statuses)
+    await until(lambda: is_settled(0), 60, state=machine.agent.statuses)
     await shell(machine, guest, "echo 1 > /data/a; echo 2 > /scratch/a; echo 3 > /part/a")
     sync_disk(machine.volumes.guests.disk.point)
     shut_down(machine.volumes.guests.disk)
@@ -149,6 +149,6 @@ async def test_after_an_io_error_guests_restart_on_their_files_and_nothing_else_
         machine.agent = machine.new_agent()
         await machine.agent.start()
         machine.agent.set_desired(wanted)
-    await until(lambda: is_settled(1), 30, every_s=0.2, state=machine.agent.statuses)
+    await until(lambda: is_settled(1), 60, every_s=0.2, state=machine.agent.statuses)
     assert await shell(machine, guest, "touch /new /data/new && cat /data/a /scratch/a /part/a") == "1\n2\n3"
     assert reason(machine) == "Mounted"

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
-from tests.integration.agent.guests import shut_down
+from tests.integration.agent.volumes.guests import shut_down
 from tests.waiting import blocking_until
 from veil.base.types import NOTHING
 from veil.errors import Conflict
