@@ -43,6 +43,7 @@ from veil.host.agent.status import (
     waiting_for_coordinator,
 )
 from veil.host.agent.volumes.directories import VolumeKind
+from veil.host.runtime.machine.projects import raise_limit
 from veil.host.runtime.ports import Container, ContainerState
 from veil.model.store.journal import RestartRow
 from veil.model.wire.peers.containers import OOM_KILLED
@@ -139,6 +140,7 @@ class InstanceReconciler:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
         if desired.sealed_spec is not None and not plan.lacks_key:
             await self._refresh_files(desired.key, plan)
+        await self._grow_claims(desired.key, plan)
         if desired.reserved:
             await self._executor.make_ready(desired.key, plan)
             return None
@@ -219,6 +221,16 @@ class InstanceReconciler:
             await asyncio.to_thread(self._volumes.refresh, key.text, plan.volumes)
         except OSError as error:  # the next look tries again
             log.warning("%s: the files of a changed ConfigMap or Secret cannot be written: %s", key.text, error.strerror)
+
+    async def _grow_claims(self, key: ReplicaKey, plan: InstancePlan) -> None:
+        for volume in plan.volumes:
+            try:
+                if volume.is_lent_claim and not self._volumes.guests.has_failed:
+                    await asyncio.to_thread(raise_limit, volume.source, volume.limit_bytes)
+            except FileNotFoundError:  # it gets its size when it is made
+                continue
+            except OSError as error:  # the next look tries again
+                log.warning("%s: volume %s cannot grow: %s", key.text, volume.name, error.strerror)
 
     async def _enforce_dataset_rules(self, datasets: DatasetGuard, key: ReplicaKey, plan: InstancePlan) -> None:
         """Stops at once the containers whose permission the site has withdrawn. Others get the connections that it allows now."""

@@ -3,6 +3,7 @@
 import fcntl
 import os
 import struct
+import subprocess
 from dataclasses import replace
 from typing import Any
 from uuid import uuid4
@@ -47,9 +48,19 @@ async def shell(machine: Machine, instance: DesiredInstance, script: str) -> str
     return (await machine.runtime.exec(container_id(instance.key, "main"), ["sh", "-c", script])).output.decode().strip()
 
 
+async def sizes_mib(machine: Machine, instance: DesiredInstance) -> dict[str, int]:
+    rows = [line.split() for line in (await shell(machine, instance, "df -Pam")).splitlines()[1:]]
+    return {row[5]: int(row[1]) for row in rows if row[1].isdecimal()}
+
+
 def shut_down(disk: FixedDisk) -> None:
     """XFS drops all that it has not made durable, and fails every call, as after an I/O error."""
     assert disk.is_mounted()
     handle = os.open(disk.point, os.O_RDONLY)
     fcntl.ioctl(handle, SHUT_DOWN, struct.pack("I", WITHOUT_FLUSH))
     os.close(handle)
+
+
+def has_quotas(disk: FixedDisk) -> bool:
+    """True if the kernel has given the file system project quotas, as Debian's and Ubuntu's do."""
+    return "prjquota" in subprocess.check_output(["findmnt", "--output=OPTIONS", disk.point], text=True)

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine
-from tests.integration.agent.volumes.guests import lend, run, shell, shut_down, with_volumes
+from tests.integration.agent.volumes.guests import has_quotas, lend, run, shell, shut_down, sizes_mib, with_volumes
 from tests.waiting import until
-from veil.host.agent.plan.keys import DesiredInstance, container_id
+from veil.host.agent.plan.keys import container_id
 from veil.host.runtime.machine.fixed_disk import JOURNAL_BYTES, MIB
 from veil.host.runtime.machine.mounts import unmount_below
 from veil.host.runtime.machine.trees import sync_disk
@@ -21,11 +21,6 @@ pytestmark = [
     pytest.mark.runtime,
     pytest.mark.skipif(shutil.which("mkfs.xfs") is None, reason="no mkfs.xfs: apt-get install xfsprogs"),
 ]
-
-
-async def sizes_mib(machine: Machine, instance: DesiredInstance) -> dict[str, int]:
-    rows = [line.split() for line in (await shell(machine, instance, "df -Pam")).splitlines()[1:]]
-    return {row[5]: int(row[1]) for row in rows if row[1].isdecimal()}
 
 
 def reason(machine: Machine) -> str:
@@ -44,6 +39,7 @@ async def test_no_mount_of_a_guest_moves_with_the_hosts_disk(machine: Machine, t
     (tmp_path / "load").unlink()
     assert (after[:2], after[2] != before[2]) == (before[:2], True)
     places = {"/", "/scratch", "/data", "/part", "/etc/hosts", "/dev/termination-log"}
+    places -= {"/data", "/part"} if has_quotas(machine.volumes.guests.disk) else set()
     for guest, expected in ((alone, places), (linked, {*places, "/etc/resolv.conf"})):
         assert {place for place, size in (await sizes_mib(machine, guest)).items() if size == 512} == expected
         assert await shell(machine, guest, "touch /new /bin/sh && stat -c %u:%a / && grep -c $HOSTNAME /etc/hosts") == "0:755\n1"

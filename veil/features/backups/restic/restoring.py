@@ -19,6 +19,7 @@ from veil.features.backups.restic.session import ResticSession
 from veil.features.backups.restic.snapshots import RestoredBackup, StoredBackup
 from veil.features.backups.restic.space import SpaceWatch, free_bytes
 from veil.host.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
+from veil.host.runtime.machine.projects import begin_project
 from veil.host.runtime.machine.trees import exchange, sync_disk
 from veil.model.released.sentences import CANNOT_RESTORE
 
@@ -51,6 +52,8 @@ async def restore_copy(
     beside.mkdir(mode=0o700, parents=True)
     try:
         target.mkdir()
+        if in_share:
+            await asyncio.to_thread(begin_project, target)
         watch = _watch(session, target, listing, size_bytes, progress, in_share=in_share)
         excluded = [f"--exclude={_pattern(path)}" for path in listing.devices]
         outcome = await session.attempt(

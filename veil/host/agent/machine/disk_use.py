@@ -6,6 +6,7 @@ amount.
 """
 
 import asyncio
+import os
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -14,14 +15,20 @@ from veil.base.types import ReplicaKey
 from veil.errors import NotFound
 from veil.host.agent.plan.spec import InstancePlan, LogPaths
 from veil.host.agent.volumes.directories import VolumeKind
-from veil.host.agent.volumes.guest_disk import is_lent
 from veil.host.agent.volumes.guest_folders import GuestFolder
 from veil.host.runtime.images.reference import full_name
 from veil.host.runtime.machine.disk_use import tree_bytes
+from veil.host.runtime.machine.projects import has_limit
 from veil.host.runtime.ports import Runtime
 
 EVICTED_MIN_BYTES = 16 << 20
 """An Instance is evicted to free disk only if it holds this much over its request. Otherwise nothing would be gained."""
+
+QUOTA_EXCESS_FACTOR = 2
+"""A claim with a quota is evicted only at this many times its size.
+
+The file system's own records can take a full one above it. And a program outside of a user namespace can leave the quota.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,6 +44,8 @@ class Held:
     """The part of ``disk_bytes`` that lies on the guests' file system; None if the Instance writes on the host's disk."""
     lent_claims: frozenset[str] = frozenset()
     """The claims that lie on the guests' file system."""
+    quota_claims: frozenset[str] = frozenset()
+    """The claims that a quota holds to their size."""
 
     @property
     def disk_bytes(self) -> int:
@@ -84,7 +93,8 @@ def excess(plan: InstancePlan, held: Held) -> str:
         if 0 < planned.disk_bytes < held.containers.get(planned.name, 0):
             return f"container {planned.name} used more than its ephemeral-storage"
     for volume in plan.volumes:
-        if 0 < volume.limit_bytes < {**held.volumes, **held.memory, **held.claims}.get(volume.name, 0):
+        most_bytes = volume.limit_bytes * (QUOTA_EXCESS_FACTOR if volume.name in held.quota_claims else 1)
+        if 0 < most_bytes < {**held.volumes, **held.memory, **held.claims}.get(volume.name, 0):
             return f"volume {volume.name} used more than its {'size' if volume.name in held.claims else 'sizeLimit'}"
     if 0 < plan.disk_bytes < held.disk_bytes:
         return "containers and volumes together used more than the containers' ephemeral-storage"
@@ -138,11 +148,13 @@ def _with_trees(
     claims = [volume for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
     layers = {name: tree_bytes(folder.container(name), inodes_count=True) if folder else 0 for name in written}
     volumes = {volume.name: tree_bytes(volume.source, inodes_count=True) for volume in empty_dirs if not volume.in_memory}
+    lent = [volume for volume in claims if volume.is_lent_claim]
     return Held(
         containers={name: size + layers[name] + tree_bytes(logs.container(instance, name)) for name, size in written.items()},
         volumes=volumes,
         lent_bytes=sum(layers.values()) + sum(volumes.values()) if folder else None,
-        lent_claims=frozenset(volume.name for volume in claims if is_lent(volume.source.parent)),
+        lent_claims=frozenset(volume.name for volume in lent),
+        quota_claims=frozenset(volume.name for volume in lent if os.path.isdir(volume.source) and has_limit(volume.source)),
         memory={volume.name: tree_bytes(volume.source, inodes_count=True) for volume in empty_dirs if volume.in_memory},
         claims={volume.name: tree_bytes(volume.source, inodes_count=True) for volume in claims},
     )

@@ -35,6 +35,7 @@ from veil.host.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.host.runtime.locks import ThreadLocks
 from veil.host.runtime.machine.disk_use import remove_tree
 from veil.host.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
+from veil.host.runtime.machine.projects import begin_project, raise_limit
 from veil.host.runtime.machine.userns import IDS
 from veil.host.runtime.ports import Mount
 from veil.model.kube_rules.quantity import parse_bytes
@@ -127,6 +128,11 @@ class Volume:
     """The subPaths of a volume of files. Containers get them from ``copies``."""
     has_data_link: bool = False
     """True if its files have a kubelet's layout (:mod:`veil.host.agent.volumes.data_link`)."""
+
+    @property
+    def is_lent_claim(self) -> bool:
+        """True for a claim on the guests' file system."""
+        return self.kind is VolumeKind.CLAIM and is_lent(self.source.parent)
 
     @property
     def copies(self) -> Path:
@@ -329,8 +335,8 @@ class Volumes:
 
     def is_on_failed_disk(self, instance: str, volumes: Iterable[Volume]) -> bool:
         """True if the guests' file system has failed, and has files of the Instance. Does not block."""
-        homes = (volume.source.parent for volume in volumes if volume.kind is VolumeKind.CLAIM)
-        return self.guests.has_failed and (self.guest_folder(instance) is not None or any(map(is_lent, homes)))
+        claims = (volume.is_lent_claim for volume in volumes)
+        return self.guests.has_failed and (self.guest_folder(instance) is not None or any(claims))
 
     def unmount_parts(self, instance: str) -> None:
         """Unmounts the subPaths of an Instance without containers. :meth:`prepare` mounts them again."""
@@ -352,10 +358,15 @@ class Volumes:
             self._check(volume)  # before the lock, so that no other Instance waits for a silent server
         with self._instances[instance], self._lock:
             for volume in [volume for volume in volumes if volume.kind is VolumeKind.CLAIM]:
+                is_new = not os.path.exists(volume.source)
                 try:
                     self.made_claims.provide(volume.source, was_used=has_run)
                 except NotFound as error:
                     raise NotFound(f"volume {volume.name}: {error.message}", hint=error.hint) from None
+                if volume.is_lent_claim:
+                    if is_new:
+                        begin_project(volume.source)
+                    raise_limit(volume.source, volume.limit_bytes)
             self._prepare(instance, volumes, memory_bytes)
 
     def refresh(self, instance: str, volumes: Iterable[Volume]) -> None:

@@ -31,6 +31,8 @@ SPARED_BYTES = 1 << 30
 _STEP_BYTES = 256 * MIB
 """How much is allocated at once: XFS on the host wants that much free, also for blocks that the file has."""
 
+_OPTIONS = "loop,nosuid,nodev,logbsize=256k"
+
 _KEEP_SIZE = 1
 _PUNCH_HOLE = 2
 _FIEMAP = 0xC020660B
@@ -147,7 +149,10 @@ class FixedDisk:
         if not os.path.ismount(self.point):
             self.point.mkdir(mode=0o700, exist_ok=True)
             # mount(8) reuses a loop device that containers still hold: a second one would corrupt the file
-            _run("mount", "-t", "xfs", "-o", "loop,nosuid,nodev,logbsize=256k", file, self.point)
+            try:
+                _run("mount", "-t", "xfs", "-o", f"{_OPTIONS},prjquota", file, self.point)
+            except OSError:  # the kernel may lack quotas
+                _run("mount", "-t", "xfs", "-o", _OPTIONS, file, self.point)
         self.point.chmod(0o700)
         with suppress(OSError):  # where the host has no direct I/O, data is cached twice
             _run("losetup", "--direct-io=on", f"/dev/{self._device().name}")

@@ -11,6 +11,7 @@ from veil.errors import ContainerFailed
 from veil.host.runtime.containerd.images.snapshots import least_free_bytes
 from veil.host.runtime.machine.disk_use import remove_tree, tree_bytes
 from veil.host.runtime.machine.mounts import mount, unmount, unmount_below
+from veil.host.runtime.machine.projects import join_project
 from veil.host.runtime.ports import Mount
 
 
@@ -44,7 +45,7 @@ def _copied(volume: Mount) -> Path:
 
 def _copy(image_directory: Path, volume: Mount) -> None:
     needed = tree_bytes(image_directory, inodes_count=True)
-    free = shutil.disk_usage(volume.source).free
+    free = shutil.disk_usage(volume.source.parent).free
     if free - needed < least_free_bytes(free):
         raise ContainerFailed(
             f"the image has {needed >> 20} MiB at {volume.destination}, for which the disk has no room",
@@ -53,6 +54,7 @@ def _copy(image_directory: Path, volume: Mount) -> None:
     new = _copied(volume).with_suffix(".new")
     remove_tree(new)
     new.mkdir(mode=0o700)
+    join_project(new, volume.source)
     command = ["cp", "--archive", "--", f"{image_directory}/.", str(new)]
     result = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
     if result.returncode:
