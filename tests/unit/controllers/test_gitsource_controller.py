@@ -501,38 +501,6 @@ async def test_a_warning_that_replaces_another_gives_one_event(world: World) -> 
     assert ["429" in note for note in world.api.notes() if "commit" not in note] == [False, True]
 
 
-@pytest.mark.parametrize(("request_name", "policy"), [("resolve", "Correct"), ("read", "Correct"), ("resolve", "Report")])
-async def test_drift_is_corrected_while_the_git_server_fails(world: World, request_name: str, policy: str) -> None:
-    async def refuse(*_: Any, **__: Any) -> None:
-        raise GitUnavailable("HTTP 429")
-
-    world.change(driftPolicy=policy)
-    world.git.fresh_s = INTERVAL_S
-    await running(world, workload("a"), workload("b"))
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(world.git, request_name, refuse)
-        del world.api.objects["Workload", "shop", "a"]
-        await world.pass_by(LONG_S)
-        assert ("a" in world.api.workloads()) == world.api.events().count("DriftCorrected") == (policy != "Report")
-        assert world.api.condition()[:2] == ("False", "GitUnavailable")
-        assert world.api.events().count("GitUnavailable") == 1
-        world.git.push(workload("b"))
-    await world.pass_by(LONG_S)
-    assert world.api.workloads() == {"b"}
-
-
-async def test_an_outage_undoes_no_part_of_a_newer_commit(world: World) -> None:
-    async def refuse(_: Any) -> None:
-        raise GitUnavailable("HTTP 429")
-
-    await running(world, workload("a"))
-    world.api.status()["lastAttemptedCommit"] = "f" * 40  # by another home node
-    world.git.resolve = refuse  # type: ignore[method-assign,assignment]
-    del world.api.objects["Workload", "shop", "a"]
-    await world.pass_by(LONG_S)
-    assert world.api.workloads() == set()
-
-
 async def test_failures_are_asked_less_and_less_often(world: World) -> None:
     asked = 0
 

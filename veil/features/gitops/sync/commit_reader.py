@@ -197,13 +197,6 @@ class CommitReader(Generic[R]):
         self._commits[uid] = known
         return known
 
-    def applied(self, source: Obj) -> ReadCommit | None:
-        """Returns the applied commit as it was read last, however long ago; None if a sync has begun another one since."""
-        known = self._commits.get(source["metadata"]["uid"])
-        if known is None or known.reading != _cache_key(source) or is_new_commit(source, known.commit):
-            return None
-        return known if source["status"].get("lastAttemptedCommit") == known.commit else None
-
     def concealed(self, uid: str, message: str) -> str:
         """Returns a message about a source without the secrets of its commit."""
         return without_secrets(message, self._commits[uid].secrets) if uid in self._commits else message

@@ -165,11 +165,7 @@ class SyncReport:
             left_out = f"; files and objects left out: {done.skipped}" if done.skipped else ""
             await self._note("Applied", f"commit {done.commit}: {counted(len(done.written))} written{left_out}")
         elif done.written:
-            await self.corrected(done.commit, done.written)
-
-    async def corrected(self, commit: str, identities: Sequence[Identity]) -> None:
-        """Reports objects that had drifted."""
-        await self._note("DriftCorrected", f"set back to commit {_short(commit)}: {listed(identities)}", warning=True)
+            await self._note("DriftCorrected", f"set back to commit {_short(done.commit)}: {listed(done.written)}", warning=True)
 
     async def _write(self, changes: Obj, state: SyncState) -> bool:
         """Writes the status, and returns whether its conditions have changed. Raises what the API raises."""

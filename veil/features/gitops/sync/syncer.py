@@ -16,8 +16,6 @@ from veil.base.types import Obj, metadata_of
 from veil.client.kinds import AUTOSCALERS, GITSOURCES
 from veil.errors import (
     ApplyFailed,
-    FetchTimeout,
-    GitUnavailable,
     PruneNeedsConfirmation,
     RemovalFailed,
     RemovalWaits,
@@ -136,17 +134,13 @@ class Syncer(Generic[R]):
         """Runs one sync. Returns the seconds until the next look if a step is not healthy yet, else None."""
         status = source.get("status") or {}
         spec = source["spec"]
-        try:
-            resolved = await self._git.resolve(source)
-            commit = resolved.commit
-            if status.get("lastAttemptedCommit") != commit:
-                await report.attempted(commit)
-            described = await self._reader.read(source, resolved)
-        except (GitUnavailable, FetchTimeout):
-            await self._correct_drift(source, report)
-            raise
+        resolved = await self._git.resolve(source)
+        commit = resolved.commit
         before = status.get("lastAppliedCommit", "")
+        if status.get("lastAttemptedCommit") != commit:
+            await report.attempted(commit)
         is_new = is_new_commit(source, commit)
+        described = await self._reader.read(source, resolved)
         facts, step = await self._plan(source, described, resolved, is_new=is_new)
         if step.needs_confirmation and (spec.get("request") or {}).get("prune") != commit:
             reasons = "".join(f"; {display_name(identity)}: {why}" for identity, why in step.guarded.items())
@@ -202,17 +196,6 @@ class Syncer(Generic[R]):
             )
         )
         return None
-
-    async def _correct_drift(self, source: Obj, report: SyncReport) -> None:
-        """Sets objects back to the applied commit while its server fails. It runs no hook, and removes nothing."""
-        described = self._reader.applied(source)
-        if described is None or source["spec"].get("driftPolicy") == "Report":
-            return
-        facts, step = await self._plan(source, described, is_new=False)
-        if step.drifted and not SyncPass(source, described, facts, step, self._cluster, report).has_event:
-            await report.claims(described.commit, step.claimed)
-            await self._apply(facts, step, step.drifted)
-            await report.corrected(described.commit, step.drifted)
 
     async def _wait(self, uid: str, described: ReadCommit, obstacle: SyncObstacle, report: SyncReport) -> float:
         """Reports that a step is awaited, and returns the seconds until the next look. Raises StepFailed.
