@@ -246,6 +246,7 @@ class Agent:
         if self._volumes.guests.needs_care:
             await asyncio.to_thread(self._volumes.guests.sync)
         if self._volumes.guests.has_failed:
+            self._containers.hurry(key for key in self._containers.keys() if self._volumes.is_on_failed_disk(key.text, ()))  # noqa: SIM118
             for key in self._assignments.all():
                 self._queue.add(key)
 

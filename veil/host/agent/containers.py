@@ -58,6 +58,10 @@ class Containers:
         for id in [id for id in self._stopping if self._owners.get(id) in hurried]:
             self._stopping[id].cancel()
 
+    def hurry(self, keys: Iterable[ReplicaKey]) -> None:
+        """Gives these Instances no time to stop, until the next :meth:`allow`."""
+        self.allow(Grace(most_s=self._grace.most_s, at_once=self._grace.at_once.union(keys)))
+
     def owner(self, id: str) -> ReplicaKey | None:
         """Returns the Instance that a container belongs to; None for one that is not ours."""
         return self._owners.get(id)

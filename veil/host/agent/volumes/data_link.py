@@ -49,6 +49,9 @@ def publish(volume: Path, files: Mapping[str, VolumeFile]) -> None:
         for path, file in files.items():
             put_file(draft, path, file)
         os.rename(draft, draft.name, dst_dir_fd=folder)  # noqa: TID251 - a folder, on a tmpfs
+        for name in {DATA, _NEXT}.intersection(os.listdir(folder)):
+            if not _target(folder, name):  # a container has made it while the volume was empty
+                os.rename(name, scratch / name, src_dir_fd=folder)  # noqa: TID251 - to be removed
         _link(folder, DATA, draft.name)
         names = set(map(top_name, files))
         for name in names:

@@ -386,7 +386,7 @@ class Volumes:
                     layout = [path.name for path in volume.source.glob("..*") if volume.has_data_link]
                     points = [path for path, is_file in volume.places.items() if is_file]
                     keep_only(volume.source, {*volume.files, *points, *layout})
-                    if volume.file_parts:
+                    if volume.copies.is_dir():
                         keep_only(volume.copies, volume.files)
 
     def write_hosts(self, file: HostsFile) -> None:

@@ -9,6 +9,7 @@ Source: Kubernetes' pkg/volume/volume_linux.go; getdents64(2).
 
 import asyncio
 import ctypes
+import errno
 import os
 import stat
 import struct
@@ -28,6 +29,9 @@ STEP_ENTRIES = 5000
 
 STEPS_AT_ONCE = 2
 STEP_MAX_S = 600.0
+
+NESTED_MAX = 4096
+"""No path is that deep. Another Pod could otherwise lead the walk down for ever."""
 
 FILE_BITS = 0o660
 FOLDER_BITS = FILE_BITS | 0o110 | stat.S_ISGID
@@ -88,7 +92,7 @@ def give_to_group(claim: GroupedClaim) -> Iterator[bool]:
 
 
 def _walk(root: int, group: int) -> Generator[bool, None, bool]:
-    """Changes a tree of any depth with one open folder. Returns False if it has lost its way back."""
+    """Changes a tree with one open folder. Returns False if it has lost its way back."""
     above: list[tuple[int, int]] = []  # the inode of each folder above, and where its listing goes on
     folder = os.open(".", _FOLDER, dir_fd=root)
     try:
@@ -99,6 +103,8 @@ def _walk(root: int, group: int) -> Generator[bool, None, bool]:
                     above.append((os.fstat(folder).st_ino, position))
                     os.close(folder)
                     folder = inner
+                    if len(above) > NESTED_MAX:
+                        raise OSError(errno.ELOOP, f"a claim has more than NESTED_MAX={NESTED_MAX} folders inside each other")
                     break
             else:
                 _give(folder, group)

@@ -53,11 +53,11 @@ def join_project(directory: Path, other: Path) -> None:
 
 
 def raise_limit(directory: Path, size_bytes: int) -> None:
-    """Lets a directory with a project hold this much, and a file for each FILE_LEAST_BYTES. A higher limit stays."""
+    """Lets a directory with a project hold this much, and a file for each FILE_LEAST_BYTES. A higher limit stays, and 0 is none."""
     blocks = max(1, size_bytes // FILE_LEAST_BYTES)
     with _opened(directory) as handle:
         project = _project(handle)
-        before_bytes = _limit_bytes(handle, project) if project else None
+        before_bytes = _limit_bytes(handle, project) if project and size_bytes else None
         if before_bytes is not None and before_bytes < blocks * FILE_LEAST_BYTES:
             sectors = blocks * FILE_LEAST_BYTES // _SECTOR_BYTES
             quota = _QUOTA.pack(_VERSION, _OF_PROJECT, _HARD_LIMITS, project, sectors, blocks)

@@ -68,3 +68,10 @@ def test_links_that_a_container_left_in_an_empty_volume_lead_nowhere(tmp_path: P
     fill(tmp_path / "volumes", {"tls/cert": "new"})
     assert ((volume / "tls/cert").read_text(), names(volume)) == ("new", {"..data", "tls"})
     assert [(path.name, path.read_text()) for path in outside.iterdir()] == [("cert", "kept")]
+
+
+@pytest.mark.parametrize("name", ["..data", "..data_tmp"])
+def test_a_folder_in_the_links_place_keeps_no_old_value(tmp_path: Path, name: str) -> None:
+    (fill(tmp_path, {}) / name).mkdir()
+    fill(tmp_path, {"key": "old"})
+    assert {path.read_text() for path in fill(tmp_path, {"key": "new"}).rglob("key")} == {"new"}

@@ -54,7 +54,7 @@ def test_all_in_a_claim_is_changed_and_nothing_that_its_links_and_mounts_lead_to
     assert (owned(outside), owned(outside / "file")) == ((0, 0o700), (0, 0o600))
 
 
-def test_any_depth_takes_two_descriptors(tmp_path: Path) -> None:
+def test_a_deep_tree_takes_two_descriptors(tmp_path: Path) -> None:
     folder = os.open(tmp_path, os.O_RDONLY)
     for _ in range(3000):
         os.mkdir("deep", dir_fd=folder)
@@ -66,6 +66,13 @@ def test_any_depth_takes_two_descriptors(tmp_path: Path) -> None:
     os.close(folder)
     remove_tree(tmp_path / "deep")
     assert (group, most - before <= 2) == (GROUP, True)
+
+
+def test_no_pod_leads_the_walk_down_for_ever(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.host.agent.volumes.fs_group.NESTED_MAX", 2)
+    (tmp_path / "a/b/c").mkdir(parents=True)
+    with pytest.raises(OSError, match="NESTED_MAX"):
+        list(give_to_group(GroupedClaim(tmp_path, GROUP)))
 
 
 def move_up(claim: Path) -> None:
