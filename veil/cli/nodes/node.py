@@ -77,6 +77,7 @@ def run(directory: Path, log_level: str) -> None:
     """Run the node in --dir until SIGTERM or SIGINT. Its containers keep running when it stops."""
     from veil.base.processes import memory
     from veil.base.settings.loading import ENV_FILE, env_lines, load_settings, unknown_variables
+    from veil.base.types import SystemClock
     from veil.node import log_lines
     from veil.node.lock import only_node
 
@@ -91,7 +92,10 @@ def run(directory: Path, log_level: str) -> None:
     variables = file.values | os.environ
     if variables.get("VEIL_DOCKER_SOCKET") and not variables.get("VEIL_RUNTIME") and settings.runtime != "docker":
         log.warning("VEIL_DOCKER_SOCKET is not used: this node's containers are in containerd, until VEIL_RUNTIME=docker is set")
+    from veil.node.rollback.reset import reset_if_requested  # it needs the parts of a node
+
     with only_node(settings.directory):
+        reset_if_requested(settings.directory, SystemClock())
         starts_again = asyncio.run(_run(settings))
     if starts_again:  # a new process has no pad and no key share in its memory
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - this command

@@ -34,7 +34,7 @@ def open_cache(path: Path | None, schema: str, version: int) -> sqlite3.Connecti
     try:
         return _open_cache(path, schema, version)
     except (sqlite3.DatabaseError, _OtherVersion) as error:
-        if path is None or (isinstance(error, sqlite3.OperationalError) and not _is_damaged(error)):
+        if path is None or (isinstance(error, sqlite3.OperationalError) and not is_damaged(error)):
             raise StorageUnavailable(f"{path}: {error}", hint="free space on the disk, or mount it") from error
         logger.warning("%s is rebuilt: %s", path, error)
         for file in _files(path):
@@ -46,7 +46,7 @@ class _OtherVersion(Exception):
     pass
 
 
-def _is_damaged(error: sqlite3.Error) -> bool:
+def is_damaged(error: BaseException) -> bool:
     return getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR)
 
 

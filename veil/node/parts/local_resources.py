@@ -20,7 +20,6 @@ from veil.model.wire.peers.light_client import ChainSources
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
 from veil.node.ports.hosting import ForeignRuntime
-from veil.node.rollback.reset import reset_if_requested
 from veil.node.runtimes import make_classes, make_runtime
 
 
@@ -58,8 +57,6 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     foreign = open_runtime() if open_runtime is not None else None
     lending = Lending(directory)
-    clock = SystemClock()
-    reset_if_requested(directory, identity.disk_key, clock)
     journal = Journal(directory / "journal.db", identity.disk_key)
     classes = make_classes(settings)
     chain = RegistryChain(
@@ -78,7 +75,7 @@ def make_local_resources(settings: NodeSettings, open_runtime: Callable[[], Fore
         announce=announce,
         bootstrap=bootstrap,
         signer=signer,
-        clock=clock,
+        clock=SystemClock(),
         random=SystemRandom(),
         journal=journal,
         lending=lending,

@@ -4,17 +4,18 @@ The file ``rolled-back`` asks for that, and is removed last, so an interrupted r
 """
 
 import logging
-from contextlib import closing, suppress
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 from veil.base.durable import replace_file, sync_folder
-from veil.base.identity import DiskKey
 from veil.base.types import Clock
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.host.agent.volumes.made_claims import RESTORED_MARK
 from veil.host.datasets.site import DatasetFiles
 from veil.host.runtime.machine.disk_use import remove_tree
-from veil.model.store.journal import Journal
+from veil.model.store.database import is_damaged
+from veil.model.store.journal import open_journal
 from veil.model.store.journal.excerpt import excerpt_of
 from veil.node.renewal.ledger import RenewalLedger
 from veil.secrecy.ceremony.post.leftovers import STATE as CEREMONY
@@ -43,7 +44,7 @@ def request_reset(directory: Path, after_s: int) -> None:
         raise _unavailable(error) from error
 
 
-def reset_if_requested(directory: Path, key: DiskKey, clock: Clock) -> None:
+def reset_if_requested(directory: Path, clock: Clock) -> None:
     """Call it before the node opens any of its files. Raises StorageUnavailable, ConfigInvalid."""
     if not (directory / REQUEST).exists():
         return
@@ -59,10 +60,10 @@ def reset_if_requested(directory: Path, key: DiskKey, clock: Clock) -> None:
             log.warning(MESSAGE)
             _remove(directory, "api/token", "channel-*.db*", "sealing-keys", "posts")
             _leave_ceremony(directory, clock)
-            _replace_journal(directory, key)
+            _replace_journal(directory)
             replace_file(directory / "claims-made" / RESTORED_MARK, b"")
             replace_file(directory / NOTICE, f"{MESSAGE}\n".encode())
-        with closing(Journal(directory / "journal.db", key)) as journal:
+        with closing(open_journal(directory)) as journal:
             after_s = max(journal.counters.value(RESET_COUNTER), int(request) if request.isdigit() else 0)
             journal.counters.raise_to(RESET_COUNTER, max(after_s + 1, int(clock.now_s())))
         _remove(directory, REQUEST)
@@ -79,13 +80,16 @@ def _leave_ceremony(directory: Path, clock: Clock) -> None:
     RenewalLedger(directory, clock).forget_begun()
 
 
-def _replace_journal(directory: Path, key: DiskKey) -> None:
+def _replace_journal(directory: Path) -> None:
     """Keeps what a backup keeps. The new journal has another id, so the registry gives it no share of the present keys."""
     journal = directory / "journal.db"
-    excerpt = b""  # SQLite takes an empty file for a new database
-    with suppress(ConfigInvalid):  # it is damaged
-        Journal(journal, key).close()  # this empties the write-ahead log into the file
+    try:
+        open_journal(directory).close()  # this empties the write-ahead log into the file
         excerpt = excerpt_of(journal)
+    except (ConfigInvalid, StorageUnavailable, sqlite3.Error) as error:
+        if not is_damaged(error.__cause__ or error):
+            raise
+        excerpt = b""  # SQLite takes an empty file for a new database
     _remove(directory, "journal.db-*")
     replace_file(journal, excerpt)
 

@@ -17,6 +17,7 @@ MOMENT, MEASURED = "a point in time, and no duration", "a measurement: nothing w
 OWN = "delays only the workload of its author"
 UNBOUNDED = {
     "Accept.expires_s": MOMENT,
+    "Bookmark.reset_s": MOMENT,
     "ContainerEnd.finished_s": MOMENT,
     "ContainerEnd.started_s": MOMENT,
     "ContainerFigures.cpu_ms": MEASURED,

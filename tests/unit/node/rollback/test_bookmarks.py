@@ -34,6 +34,7 @@ class Scene:
         self.directory.mkdir()
         self.network = FakeNetwork()
         self.identity = Identity.generate()
+        self.identity.save(self.directory / "peer.key")
         self.mesh = self.network.mesh(self.identity.peer_id)
         self.keepers = self.lab, self.city = [Identity.generate().peer_id for _ in range(2)]
         self.meshes = {peer: self.network.mesh(peer) for peer in self.keepers}
@@ -47,7 +48,7 @@ class Scene:
         await self.start()
 
     async def start(self) -> None:
-        reset_if_requested(self.directory, self.identity.disk_key, HandClock(5.0))  # a restored clock may stand still
+        reset_if_requested(self.directory, HandClock(5.0))  # a restored clock may stand still
         self.journal = Journal(self.directory / "journal.db", self.identity.disk_key)
         self.sender = BookmarkSender(self.identity, CLUSTER, self.journal, self.mesh, self._note_proof)
         began_s = asyncio.get_running_loop().time()

@@ -53,7 +53,7 @@ def join_project(directory: Path, other: Path) -> None:
 
 
 def raise_limit(directory: Path, size_bytes: int) -> None:
-    """Lets a directory with a project hold this much, and a file for each FILE_LEAST_BYTES. A higher limit stays, and 0 is none."""
+    """Lets a project hold this much, and a file for each FILE_LEAST_BYTES. A higher limit stays, and 0 is none."""
     blocks = max(1, size_bytes // FILE_LEAST_BYTES)
     with _opened(directory) as handle:
         project = _project(handle)
