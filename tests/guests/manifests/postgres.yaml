@@ -26,7 +26,7 @@ spec:
           args:
             - |
               usermod -o -u 999 postgres
-              mkdir -p "$PGDATA"; chmod 700 "$PGDATA"; chown -R postgres "$PGDATA" /var/run/postgresql
+              mkdir -p "$PGDATA" /var/run/postgresql; chmod 700 "$PGDATA"; chown -R postgres "$PGDATA" /var/run/postgresql
               if [ ! -s "$PGDATA/PG_VERSION" ]; then
                 gosu postgres bash -c 'initdb --no-sync --pwfile=<(echo secret)'
                 echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"

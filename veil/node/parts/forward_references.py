@@ -17,6 +17,9 @@ from veil.node.peers.viewing import Viewing
 from veil.secrecy.placement.ports import EpochParts
 from veil.secrecy.placement.service import PlacementService
 
+BOOKMARKS = "bookmarks"
+"""Waking this loop of :mod:`veil.node.rollback` moves the node's bookmarks."""
+
 
 class Duty(StrEnum):
     """Names a loop of :mod:`veil.node.duties` that a change can wake. The value is the loop's name in the log."""

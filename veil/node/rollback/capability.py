@@ -15,13 +15,11 @@ from veil.model.wire.peers.bookmarks import BOOKMARK, Bookmark
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
+from veil.node.parts.forward_references import BOOKMARKS
 from veil.node.ports.capability import Capability
 from veil.node.rollback.keeper import BookmarkKeeper
 from veil.node.rollback.reset import MESSAGE, NOTICE, request_reset
 from veil.node.rollback.sender import BookmarkSender, keepers_in
-
-BOOKMARKS = "bookmarks"
-"""Waking this loop moves the bookmarks."""
 
 RENEW_S = 300.0
 """How often they move without a cause, so that a rollback of any other file shows too."""

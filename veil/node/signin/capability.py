@@ -8,8 +8,8 @@ from veil.api.signin.sign_ins import UPKEEP_S, SignIns
 from veil.api.sources import ApiSources
 from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
+from veil.node.parts.forward_references import BOOKMARKS
 from veil.node.ports.capability import Capability
-from veil.node.rollback.capability import BOOKMARKS
 
 
 class SignInCapability(Capability):
