@@ -16,7 +16,8 @@ class Tenant:
     def apply(self, name: str) -> None:
         """Applies a file of `manifests/`, which has to need no warning."""
         self._applied.append(file := str(MANIFESTS / f"{name}.yaml"))
-        assert "warning" not in self.cluster.veil("apply", "-f", file).stderr.lower()
+        said = self.cluster.veil("apply", "-f", file).stderr
+        assert "warning" not in said.lower(), said
 
     def remove_all(self) -> None:
         for file in reversed(self._applied):

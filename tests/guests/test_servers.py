@@ -56,5 +56,5 @@ def test_a_reloader_notices_a_changed_configuration(tenant: Tenant) -> None:
     tenant.apply("reloader")
     tenant.roll_out("statefulset/reloader")
     tenant.until_it_prints("rule: first", "reloader-0", "curl -s localhost:8080", "-c", "server")
-    tenant.cluster.veil("patch", "configmap", "rules", "--type=merge", "-p", '{"data": {"rules.yaml": "rule: second"}}')
+    tenant.apply("reloader-second")
     tenant.until_it_prints("rule: second", "reloader-0", "curl -s localhost:8080", "-c", "server")

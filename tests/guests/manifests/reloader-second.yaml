@@ -1,0 +1,4 @@
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: rules}
+data: {rules.yaml: "rule: second"}
