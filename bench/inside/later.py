@@ -26,7 +26,7 @@ _SECOND = r"""echo second >> /data/own/file; touch /data/own/new /scratch/new; c
 stat -c '%n %a %u:%g' /data/own /data/own/* /etc/passwd /scratch /scratch/new
 cd /config; readlink key; readlink ..data | tr 0-9 0 | cut -c 1-22; stat -L -c '%a %u:%g' key"""
 
-_ASK = "for try in $(seq 24); do wget -q -T 20 -O - http://{}:8080/cgi-bin/who; done; true"
+_ASK = "for try in $(seq 24); do timeout 20 wget -q -O - http://{}:8080/cgi-bin/who; done; true"
 
 
 def happened(in_cluster: Kubectl) -> Facts:

@@ -29,7 +29,7 @@ _PRIVATE_KEY = bytes.fromhex(f"302e 020100 {_ED25519} 0422 0420")
 _KEY_BYTES = 32
 _SIGNATURE_BYTES = 64
 
-_WITH_SOURCES = "veil/2"
+_WITH_SOURCES = "veil-sources"
 """If both ends name this protocol (RFC 7301), four bytes with the client's address come before each request. 0.9.0 names none."""
 
 

@@ -103,7 +103,7 @@ class AmongLiars(Whole):
         await self.world.namespace(HOME.peer_id)
         self.world.transfer(OWNER)
         await self.node.state.reader.sync()
-        self.node.forward.loops = {"tasks": Mock()}
+        self.node.forward.loops = {"tasks": Mock(), "bookmarks": Mock()}
         kinds = {kind.stored: kind for kind in reversed(KINDS)}
         main = pod_spec("okapi-sealed")["containers"][0] | {"ports": [{"containerPort": 80}]}
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
