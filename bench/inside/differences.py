@@ -22,6 +22,7 @@ REASONS = {
         "Below a headless Service, another Pod has an address that works only on the asker's node, and stays when the Pod moves"
     ),
     "dns A of a headless Service without pods": "A connection to it waits for the first Pod",
+    "daemon by pod-template-generation": "A DaemonSet's Pods lack this deprecated label. Use `controller-revision-hash`",
     "dns A of a workload": "A workload has a name without a Service",
 }
 """Says why the facts with these names differ. Any other difference is a fault."""

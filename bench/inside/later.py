@@ -147,7 +147,10 @@ def _selected(kubectl: Kubectl) -> Iterator[tuple[str, str]]:
         answers = until(partial(_answers, kubectl, f"by-{name}", len(listed)))
         hosts = {kubectl("exec", pod["metadata"]["name"], "--", "hostname").strip() for pod in listed}
         label = max(selector.keys() - {"case"}, default="case")
-        yield f"{case} by {label}", "its Pods" if {host for host, _ in answers} == hosts else f"{answers}, not {hosts}"
+        if {host for host, _ in answers} != hosts:
+            yield f"{case} by {label}", f"{answers}, not {hosts}"
+        elif not label.startswith("veil.dev/"):  # Kubernetes has nothing to compare with, so only a wrong result is a fact
+            yield f"{case} by {label}", "its Pods"
         if label == "case":
             yield f"{case} sees", "its client" if {address for _, address in answers} == {client} else str(answers)
 
