@@ -23,7 +23,7 @@ FIRST_RUN_FAILS = """
     mkdir /own/ran 2>/dev/null || { trap 'sleep 1; exit 0' TERM; httpd -p 127.0.0.9:80 -h /files; sleep 600 & wait; }
     echo -n broken; exit 3"""
 TELLS = """
-    echo $(hostname) $HOSTNAME $POD $(cat /files/a/.b /files/bin) $(stat -c %a /files/a/.b /files/bin) \
+    echo $(hostname) $HOSTNAME $POD $(cat /files/a/.b /files/bin) $(stat -Lc %a /files/a/.b /files/bin) \
         $(touch /none/x || echo kept) $(cat /proc/sys/kernel/shm_rmid_forced /proc/sys/net/ipv4/tcp_fin_timeout) > /dev/said"""
 
 
