@@ -33,6 +33,9 @@ STEP_MAX_S = 600.0
 NESTED_MAX = 4096
 """No path is that deep. Another Pod could otherwise lead the walk down for ever."""
 
+WALKS_MAX = 8
+"""A walk begins again when a folder is moved away while it is in there."""
+
 FILE_BITS = 0o660
 FOLDER_BITS = FILE_BITS | 0o110 | stat.S_ISGID
 
@@ -85,8 +88,11 @@ def give_to_group(claim: GroupedClaim) -> Iterator[bool]:
         return
     root = open_alone(claim.directory)
     try:
-        while not (yield from _walk(root, claim.group)):  # a folder was moved away while the walk was in it
+        for _ in range(WALKS_MAX):
+            if (yield from _walk(root, claim.group)):
+                return
             yield True
+        raise OSError(errno.EBUSY, "another Pod keeps moving a claim's folders")
     finally:
         os.close(root)
 

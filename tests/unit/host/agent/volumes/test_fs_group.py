@@ -75,6 +75,12 @@ def test_no_pod_leads_the_walk_down_for_ever(tmp_path: Path, monkeypatch: pytest
         list(give_to_group(GroupedClaim(tmp_path, GROUP)))
 
 
+def test_no_pod_has_the_walk_begin_again_for_ever(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.host.agent.volumes.fs_group._walk", lambda root, group: iter(()))  # it always loses its way
+    with pytest.raises(OSError, match="keeps moving"):
+        list(give_to_group(GroupedClaim(tmp_path, GROUP)))
+
+
 def move_up(claim: Path) -> None:
     (claim / "a/b/c").rename(claim / "a/moved")
 
