@@ -2,6 +2,7 @@
 
 The node is the first home node of the namespace ``shop``. The rows of the chain are written straight into its projection. The
 other nodes are their keys alone: each sends status records and asks for names as often as a real one does.
+Claims need the endorsements of a committee of three, as in a founded cluster.
 """
 
 import asyncio
@@ -36,9 +37,12 @@ from veil.model.wire.nodes import NodeInfo
 from veil.model.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
 from veil.model.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
 from veil.model.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
+from veil.model.wire.placement.endorsements import Endorsements
 from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
 from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
+from veil.model.wire.policy import NEW_CLUSTER, changed, write_policy
 from veil.model.wire.sealed import make_part, new_content_key, pad_to_class, unpad
+from veil.model.wire.signed import sign
 from veil.node import duties, node
 from veil.node.parts import cluster_state, listeners, local_resources, machine_hosting
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
@@ -47,6 +51,7 @@ from veil.node.peers.services import PERIOD_S, SERVICES
 from veil.secrecy.objects.copies import KEPT_PROTOCOL
 from veil.secrecy.objects.sealing import EpochKeys
 from veil.secrecy.placement.effects import HOLDINGS, PROBE
+from veil.secrecy.placement.gate.claims import endorsement_of
 from veil.secrecy.placement.log.leaves import make_bound
 from veil.secrecy.placement.rules.ranking import shard_of
 
@@ -150,6 +155,7 @@ class MadeUpCluster:
         self._others = {one.peer_id: _Other(one) for one in others}
         self._block, self._numbers = 0, itertools.count(1)
         self._sequences = [0] * SHARDS
+        self._committee = [self._own, *(other.identity for other in self._others.values())][:3]
 
     # the chain
 
@@ -172,9 +178,11 @@ class MadeUpCluster:
                 info = NodeInfo(peer=peer, sequence=1, name=f"n{number}", addresses=())
                 writer.put_node(NodeRow(peer=peer, operator=OPERATOR, status="Active", proven=True, info=info))
             writer.put_namespace(NamespaceRow(namespace=SPACE, homes=(self._own.peer_id,)))
+            writer.put_policy(write_policy(changed(NEW_CLUSTER, {"terms": ""})))
 
         body = self._keep(encode(Body(spec={"homePeers": [peer_id_text(self._own.peer_id)]})))
         self.write(register, self._anchor(Envelope(kind="Namespace", namespace="", name=NAMESPACE, uid=bytes(16), body=body)))
+        self.parts.replicas.placement.local._committees[tuple(member.peer_id for member in self._committee), 2] = 0.0
         self._block = TERM_BLOCKS
         self.write()
 
@@ -244,7 +252,15 @@ class MadeUpCluster:
         """Has a replica's node say this of it from its next renewal on."""
         other, status = self._others[PeerId(bound.leaf.peer)], InstanceStatus(phase="Running", ready=ready)
         renew = Renew(bound=bound, status=status)
-        other.renewals[bound.leaf] = StatusRecord(number=next(self._numbers), report=renew, details=StatusDetails())
+        other.renewals[bound.leaf] = StatusRecord(
+            number=next(self._numbers), report=renew, endorsements=self._endorse(bound.leaf), details=StatusDetails()
+        )
+
+    def _endorse(self, leaf: Leaf) -> Endorsements:
+        statement = endorsement_of(self.parts.replicas.placement.local.view, leaf)
+        assert statement is not None, "the workload is not written yet"
+        signatures = ((member.peer_id, sign(member, CLUSTER, statement).signature) for member in self._committee)
+        return Endorsements(signatures=tuple(signatures))
 
     async def play(self, *, asking: bool = True) -> None:
         """Has each other node renew and ask for names once, one after the other within PERIOD_S."""
