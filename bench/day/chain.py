@@ -111,6 +111,17 @@ class SharedChain:
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]:
         raise NotImplementedError("the simulation wakes the nodes itself")
 
+    def follow_changes(self) -> Callable[[], tuple[()] | None]:
+        taken = -1
+
+        def take() -> tuple[()] | None:
+            nonlocal taken
+            is_same = taken == self.changes
+            taken = self.changes
+            return () if is_same else None
+
+        return take
+
     def active_epoch(self) -> None:
         raise NotImplementedError("only work at home asks, and the day has none")
 

@@ -1,16 +1,18 @@
 """Gives placement its view of the cluster: the projection, and the key epoch and home nodes that only the node knows."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import lru_cache
 
 from veil import __version__
 from veil.base.types import NamespaceId, ObjectId, PeerId, Term, namespace_of
 from veil.cluster.chain.records import ASK_FREELY, role_id
 from veil.errors import WireInvalid
+from veil.model.store.ahead import Key
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.projection import Projection
 from veil.model.store.rows import Announced, EpochRow, LogRow, NodeRows, ObjectRow
+from veil.model.store.tables import BEGUN, BLOCKS, DELETED, ENDED, LOG, OBJECTS, TABLES
 from veil.model.store.weakening import limits_in
 from veil.model.wire import compatibility
 from veil.model.wire.compatibility import release_of, version_text
@@ -27,6 +29,9 @@ log = logging.getLogger(__name__)
 _ASK_FREELY_ID = role_id(ASK_FREELY)
 _DEFAULTS = ClusterPolicy()
 
+_SHARED_TABLES = tuple(table for table in TABLES.values() if table not in (BLOCKS, LOG, OBJECTS, BEGUN, ENDED, DELETED))
+"""A change of these can concern every workload. A rollback, which alone takes rows from the log, changes all tables."""
+
 
 @lru_cache(maxsize=2)
 def _read_once(policy: bytes) -> ClusterPolicy | None:
@@ -39,6 +44,31 @@ def _read_once(policy: bytes) -> ClusterPolicy | None:
     except WireInvalid as error:
         log.warning("the cluster's policy cannot be read: %s", error)
         return None
+
+
+class _Changes:
+    """Collects what changes in a projection, for :meth:`NodeView.follow_changes`."""
+
+    def __init__(self, projection: Projection) -> None:
+        self._projection = projection
+        self._workloads: set[ObjectId] = set()
+        self._namespace_writes = 0
+        self._revision: object = None
+        projection.subscribe_objects(self._note)
+
+    def _note(self, key: Key) -> None:
+        kind, object_id = key
+        if kind == KINDS["Workload"]:
+            self._workloads.add(object_id)
+        elif kind == KINDS["Namespace"]:
+            self._namespace_writes += 1
+
+    def take(self) -> Collection[ObjectId] | None:
+        revision = self._projection.revision_of(*_SHARED_TABLES), self._projection.term(), self._namespace_writes
+        workloads = self._workloads if revision == self._revision else None
+        self._revision = revision
+        self._workloads = set()
+        return workloads
 
 
 class NodeView:
@@ -90,6 +120,9 @@ class NodeView:
 
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]:
         return self._projection.subscribe(callback)
+
+    def follow_changes(self) -> Callable[[], Collection[ObjectId] | None]:
+        return _Changes(self._projection).take
 
     def active_epoch(self) -> EpochRow | None:
         return self._projection.active_epoch()

@@ -81,6 +81,14 @@ class ClusterView(Protocol):
 
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]: ...
 
+    def follow_changes(self) -> Callable[[], Collection[ObjectId] | None]:
+        """Returns a function that gives the Workloads whose rows have changed since its last call; None if anything else has.
+
+        It leaves out only new blocks within a term, finality, new appends, annexes, :meth:`key_epoch`, and objects that are
+        neither Workloads nor Namespaces. A claim that counts depends on none of these.
+        """
+        ...
+
     def active_epoch(self) -> EpochRow | None:
         """Returns the key epoch that the chain has for rounds, even if its material is not here."""
         ...

@@ -77,7 +77,8 @@ class StatusReader:
     def _hear_lease(self, sender: PeerId, renew: Renew, record: StatusRecord) -> RenewReply:
         key = key_of(renew.bound.leaf)
         acting = self._coordinator.shards.is_acting(shard_of(key.object_id))
-        if not self._leases.counts(renew, record.endorsements):
+        is_proven = self.gate.has_proof_of(ReplicaClaim(renew.bound, record.endorsements))
+        if not is_proven and not self._leases.counts(renew, record.endorsements):
             return self._leases.reply_uncounted(renew, acting=acting)
         before = self._leases.get(key)
         took_room = not _has_ended(before.status) if before is not None else renew.status.reason == STOPPED

@@ -3,9 +3,15 @@
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.doubles.verdicts import compare_verdicts
 from tests.unit.node.lying.among_liars import HOME, AmongLiars
 from tests.unit.secrecy.access.whole_node import whole_node
 from veil.node.parts import local_resources
+
+
+@pytest.fixture(autouse=True)
+def _compared_verdicts(monkeypatch):
+    compare_verdicts(monkeypatch)
 
 
 @pytest.fixture

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from tests.doubles.verdicts import compare_verdicts
 from tests.unit.secrecy.placement.simulator.digests import HistoryDigest
 from tests.unit.secrecy.placement.simulator.nodes import FIRST_SEED, TALLY
 from tests.unit.secrecy.placement.simulator.table import Table
@@ -24,6 +25,11 @@ def _digest(request, monkeypatch):
     if path:
         with open(path, "a") as lines:
             print(request.node.nodeid, digest, file=lines)
+
+
+@pytest.fixture(autouse=True)
+def _compared_verdicts(monkeypatch):
+    compare_verdicts(monkeypatch)
 
 
 @pytest.fixture

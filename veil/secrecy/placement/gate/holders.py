@@ -3,13 +3,15 @@
 It admits a claim that passes :mod:`veil.secrecy.placement.gate.claims`, unless the replica has a holder that still answers. That
 holder makes way when it stops or asks to be replaced, or when the committee names it a former one
 (:mod:`veil.secrecy.placement.gate.contests`). A claim that cannot be checked yet counts for nothing, and is judged again with the
-next renewal.
+next renewal. One that was admitted is judged again once its verdict lapses (:mod:`veil.secrecy.placement.gate.verdicts`).
 
 The lease table answers another question, whether a replica may be placed again, and gives nothing to any node.
 """
 
+from collections import OrderedDict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from itertools import takewhile
 
 from veil.base.types import Digest, NamespaceId, ObjectId, PeerId, ReplicaKey
 from veil.model.store.organisations import is_among, organisations_of_namespace
@@ -19,10 +21,12 @@ from veil.secrecy.placement.gate.claims import (
     is_endorsed,
     is_listed,
     is_plausible,
+    is_proven,
     needs_endorsements,
     workload_of,
 )
 from veil.secrecy.placement.gate.contests import Contests
+from veil.secrecy.placement.gate.verdicts import ClaimVerdict, Verdicts
 from veil.secrecy.placement.holder import ADMITTED, DataHolder, Holder  # noqa: TID251 - this is the gate
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound, rank_of
@@ -47,7 +51,9 @@ class HolderGate:
     def __init__(self, local: Local, before_restart: Mapping[ReplicaKey, Digest]) -> None:
         self.local = local
         self.contests = Contests(local)
-        self._admitted: dict[ReplicaKey, _Admission] = {}
+        self._admitted = OrderedDict[ReplicaKey, _Admission]()
+        """In the order in which the holders were last heard."""
+        self._verdicts = Verdicts(local)
         self._before_restart = dict(before_restart)
         self._contested_s: dict[ReplicaKey, float] = {}
         self._review_s = 0.0
@@ -55,16 +61,24 @@ class HolderGate:
     def admit(self, sender: PeerId, claim: ReplicaClaim, *, is_moving: bool = False) -> Holder | None:
         """Returns ``sender`` as the replica's holder, or None. ``is_moving``: it wants to be replaced."""
         key = key_of(claim.leaf)
-        if not self.is_valid(sender, claim) or self._is_taken(key, claim):
+        verdict = self._verdict_on(key, claim) if claim.leaf.peer == sender else None
+        if verdict is None or self._is_taken(key, claim):
             return None
+        self._verdicts.put(key, verdict)
         self._before_restart.pop(key, None)
         self._contested_s.pop(key, None)
         self._admitted[key] = _Admission(claim, self.local.now(), is_moving)
+        self._admitted.move_to_end(key)
         return Holder(proof=ADMITTED, key=key, bound=claim.bound)
 
     def is_valid(self, sender: PeerId, claim: ReplicaClaim) -> bool:
         """True if the claim is the sender's own and counts, even if another node has the replica now."""
-        return claim.leaf.peer == sender and self._counts(key_of(claim.leaf), claim)
+        return claim.leaf.peer == sender and self._verdict_on(key_of(claim.leaf), claim) is not None
+
+    def has_proof_of(self, claim: ReplicaClaim) -> bool:
+        """True if the gate has admitted this very claim, and knows without a new check that it is listed and proven."""
+        verdict = self._verdicts.find(key_of(claim.leaf), claim)
+        return verdict is not None and verdict.is_proven
 
     def release(self, sender: PeerId, claim: ReplicaClaim) -> bool:
         """Handles a node's report that it has stopped. True if that leaves the replica without a holder."""
@@ -72,7 +86,7 @@ class HolderGate:
         is_of_another = key in self._admitted and self._admitted[key].claim.leaf != claim.leaf
         if is_of_another or self.admit(sender, claim) is None:
             return False
-        del self._admitted[key]
+        self._drop(key)
         return True
 
     def has_live_holder(self, key: ReplicaKey) -> bool:
@@ -91,16 +105,33 @@ class HolderGate:
         if not view_changed and now < self._review_s:
             return [], []
         self._review_s = now + settings.lease_s
-        silent = []
+        silent_s = SILENT_LEASES * settings.lease_s
+        silent = list(takewhile(lambda key: now - self._admitted[key].heard_s >= silent_s, self._admitted))
         revoked = []
-        for key, admission in self._admitted.items():
-            if now - admission.heard_s >= SILENT_LEASES * settings.lease_s:
-                silent.append(key)
-            elif not self._counts(key, admission.claim):
+        for key in self._verdicts.lapsed():
+            if now - self._admitted[key].heard_s >= silent_s:
+                continue
+            if (verdict := self._judge(key, self._admitted[key].claim)) is None:
                 revoked.append(key)
+            else:
+                self._verdicts.put(key, verdict)
         for key in (*silent, *revoked):
-            del self._admitted[key]
+            self._drop(key)
         return silent, revoked
+
+    def _drop(self, key: ReplicaKey) -> None:
+        del self._admitted[key]
+        self._verdicts.remove(key)
+
+    def _verdict_on(self, key: ReplicaKey, claim: ReplicaClaim) -> ClaimVerdict | None:
+        return self._verdicts.find(key, claim) or self._judge(key, claim)
+
+    def _judge(self, key: ReplicaKey, claim: ReplicaClaim) -> ClaimVerdict | None:
+        """Checks the claim in full. Returns None unless it counts."""
+        if not self._counts(key, claim):
+            return None
+        leaf = claim.leaf
+        return ClaimVerdict(claim, is_listed(self.local.view, leaf.peer, leaf.object_id) and is_proven(self.local, claim))
 
     def _counts(self, key: ReplicaKey, claim: ReplicaClaim) -> bool:
         """True if the claim is valid.

@@ -1,6 +1,7 @@
 """The gate admits one node for a replica: on proof, by the owner's list, and not in place of a holder that answers."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from msgspec import structs
@@ -11,15 +12,16 @@ from tests.unit.secrecy.placement.simulator.doubles import key_epoch_of, node_ro
 from tests.unit.secrecy.placement.simulator.table import Table, body_of
 from veil.model.wire.codec import encode
 from veil.model.wire.compatibility import ENDORSEMENTS
-from veil.model.wire.objects import KINDS, namespace_id, read_envelope
+from veil.model.wire.objects import KINDS, namespace_id, object_id, read_envelope
 from veil.model.wire.placement.endorsements import Endorsements
 from veil.model.wire.placement.holders import HolderConfirmed
 from veil.model.wire.steering import SHORT_PLACE_CHARS, place_of
 from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of
 from veil.secrecy.placement.gate.holders import RETURN_RENEWALS, HolderGate, data_holder
+from veil.secrecy.placement.gate.verdicts import VERDICT_MAX_S
 from veil.secrecy.placement.local import RETIRED_COMMITTEE_S
 from veil.secrecy.placement.log.leaves import hash_of, key_of
-from veil.secrecy.placement.settings import DEV
+from veil.secrecy.placement.settings import DEV, SILENT_LEASES
 
 
 @pytest.fixture
@@ -34,8 +36,8 @@ def gate(table):
     return HolderGate(table.local(0), {})
 
 
-def claim_of(table, node, signers=(0, 1), **more):
-    bound = bound_to(table, table.peers[node], 0, **more)
+def claim_of(table, node, signers=(0, 1), replica=0, **more):
+    bound = bound_to(table, table.peers[node], replica, **more)
     signed = [table.signed(signer, endorsement_of(table.view, bound.leaf)) for signer in signers]
     return ReplicaClaim(bound, Endorsements(signatures=tuple((each.signer, each.signature) for each in signed)))
 
@@ -134,6 +136,58 @@ def test_a_claim_ends_with_its_ground(table, gate, change):
     change(table)
     assert gate.review(view_changed=True) == ([], [key_of(claim.leaf)])
     assert not admits(gate, claim)
+
+
+def test_a_verdict_is_on_one_very_claim(table, gate):
+    claim = claim_of(table, 3)
+    assert admits(gate, claim)
+    assert not admits(gate, ReplicaClaim(claim.bound))
+    assert gate.admit(table.peers[2], claim) is None
+
+
+def test_a_verdict_lapses_with_time_alone(table, gate):
+    claim = claim_of(table, 3)
+    assert admits(gate, claim)
+    assert gate.has_proof_of(claim)
+    table.clock.time_s += VERDICT_MAX_S
+    assert not gate.has_proof_of(claim)
+
+
+def test_a_known_holder_that_cannot_be_checked_counts_without_proof(table):
+    holder = claim_of(table, 2)
+    gate = HolderGate(replace(table.local(0), epoch=None), {key_of(holder.leaf): hash_of(holder.leaf)})
+    assert admits(gate, holder)
+    assert not gate.has_proof_of(holder)
+
+
+def test_a_silent_holder_is_dropped_beside_an_earlier_one_that_answers(table, gate):
+    answering, silent = claim_of(table, 2), claim_of(table, 3, replica=1)
+    assert admits(gate, answering)
+    assert admits(gate, silent)
+    table.clock.time_s += SILENT_LEASES * DEV.lease_s
+    assert admits(gate, answering)
+    assert gate.review(view_changed=True) == ([key_of(silent.leaf)], [])
+
+
+@pytest.mark.parametrize("least", [(0, 0, 0), ENDORSEMENTS.since])
+def test_a_check_reads_nothing_that_verdicts_do_not_follow(table, least):
+    table.view.least = least
+    claim, local = claim_of(table, 3), table.local(0)
+    view = Mock(wraps=table.view)
+    spy = Mock(wraps=replace(local, view=view), view=view, cluster=local.cluster)
+    gate = HolderGate(spy, {})
+    assert gate._judge(key_of(claim.leaf), claim)
+    assert {call[0] for call in spy.method_calls if not call[0].startswith("view.")} <= {
+        "recent_committees",
+        "has_read_chain",
+        "ranking.counts",
+    }
+    assert {call[0] for call in view.method_calls}.isdisjoint({"finality", "log", "key_epoch"})
+    assert {call.args for call in view.object.call_args_list} == {
+        (KINDS["Workload"], table.workload.id),
+        (KINDS["Namespace"], object_id("team", "")),
+    }
+    assert {call.args for call in view.log_at.call_args_list} == {(table.shard, claim.bound.sequence)}
 
 
 def test_a_replaced_committee_counts_for_an_hour(table, gate):

@@ -9,6 +9,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from tests.doubles.verdicts import StaleVerdict
 from tests.unit.secrecy.placement.histories.twins import (
     QUICK,
     SEALED_STEPS,
@@ -18,7 +19,7 @@ from tests.unit.secrecy.placement.histories.twins import (
     caught,
     cheat,
 )
-from tests.unit.secrecy.placement.simulator.doubles import CIRCUITS, use_cheap_signatures
+from tests.unit.secrecy.placement.simulator.doubles import CIRCUITS, ViewChanges, use_cheap_signatures
 from tests.unit.secrecy.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.secrecy.placement.simulator.world import World
 from veil.model.wire.placement.marks import MarkBoxes, MarkKeyRequest
@@ -66,6 +67,21 @@ def test_never_two_live_bindings_and_all_are_bound_when_the_faults_stop(part):
 def test_confidential_workloads_in_a_hostile_world():
     for seed in seeds(HISTORIES // 6):
         World(seed, confidential=True).run()
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_gate_that_misses_a_reorg_is_found_out(monkeypatch):
+    def undo_all_appends():
+        world = World(3, faults=NoFaults(), quiet_at=0)
+        world.run()
+        for block in world.chain.blocks:
+            block.clear()
+        world.run(until_s=world.now - world.began + 2, must_settle=False)
+
+    undo_all_appends()
+    monkeypatch.setattr(ViewChanges, "take", lambda changes: ())
+    with pytest.raises(StaleVerdict):
+        undo_all_appends()
 
 
 @pytest.mark.long(in_ci=True)

@@ -38,6 +38,7 @@ from veil.model.wire.policy import ClusterPolicy
 from veil.model.wire.signed import sign
 from veil.model.wire.steering import Steering
 from veil.node.epochs.facts import sealing_keys
+from veil.node.view import NodeView
 from veil.secrecy.objects.sealing import encrypt_demand
 from veil.secrecy.placement.ports import Asker, WantedReplica
 from veil.secrecy.placement.rules.policies import Traits
@@ -74,6 +75,9 @@ class View:
     def policy(self):
         channel = bytes(20) if self.channel else b""
         return ClusterPolicy(channel=channel, decisions_per_candidate=10_000, min_candidates=1, replicas_per_hour=0)
+
+    def follow_changes(self):
+        return NodeView(self._projection, self.key_epoch).follow_changes()
 
     def reads_policy(self):
         return True

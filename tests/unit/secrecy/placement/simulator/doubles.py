@@ -4,6 +4,7 @@ import hashlib
 import os
 from collections import Counter
 from contextlib import nullcontext
+from copy import copy
 from dataclasses import dataclass, field, replace
 
 import msgspec
@@ -21,6 +22,7 @@ from veil.model.wire.codec import decode, digest, encode, sha256
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.nodes import CircuitInfo, KeyEpoch, NodeInfo
 from veil.model.wire.objects import (
+    KINDS,
     Body,
     Demand,
     DemandEnvelope,
@@ -512,6 +514,28 @@ def evaluate_now(evaluator, circuit, demand, telemetry):
     raise AssertionError("the fake evaluator waits")
 
 
+class ViewChanges:
+    """Finds what has changed in a StaticView by comparing copies. It leaves out what a node's view does."""
+
+    def __init__(self, view):
+        self.view, self.shared, self.workloads, self.appends = view, None, {}, {}
+
+    def take(self):
+        view = self.view
+        apart = ("block", "final_lag", "epoch", "logs", "objects", "callbacks", "chain")
+        shared = {name: copy(value) for name, value in vars(view).items() if name not in apart}
+        shared |= {"term": view.term(), "namespaces": self.rows_of("Namespace")}
+        appends = {(shard, sequence): row for shard, rows in view.logs.items() for sequence, row in rows.items()}
+        workloads = {each: (row, view.asker(each)) for each, row in self.rows_of("Workload").items()}  # worlds compute askers
+        changed = [each for each in self.workloads | workloads if self.workloads.get(each) != workloads.get(each)]
+        is_same = shared == self.shared and self.appends.items() <= appends.items()
+        self.shared, self.workloads, self.appends = shared, workloads, appends
+        return changed if is_same else None
+
+    def rows_of(self, kind):
+        return {each: row for (of_kind, each), row in self.view.objects.items() if of_kind == KINDS[kind]}
+
+
 class StaticView:
     """A ClusterView that a test writes."""
 
@@ -576,6 +600,9 @@ class StaticView:
     def subscribe(self, callback):
         self.callbacks.append(callback)
         return lambda: self.callbacks.remove(callback)
+
+    def follow_changes(self):
+        return ViewChanges(self).take
 
     def active_epoch(self):
         return self.epoch
