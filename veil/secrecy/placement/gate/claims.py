@@ -5,13 +5,16 @@ least version has them.
 """
 
 from dataclasses import dataclass
-from functools import lru_cache
+from itertools import islice
+
+from msgspec import msgpack
 
 from veil.base.types import ClusterId, ObjectId, PeerId
 from veil.errors import SignatureInvalid
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.organisations import is_among, organisations_for
 from veil.model.wire import compatibility
+from veil.model.wire.codec import sha256
 from veil.model.wire.objects import Envelope
 from veil.model.wire.placement.endorsements import UNENDORSED, Endorsement, Endorsements
 from veil.model.wire.placement.rounds import AnyBound, Bound, Leaf
@@ -23,8 +26,11 @@ from veil.secrecy.placement.ports import ClusterView
 from veil.secrecy.placement.rules.eligibility import WORKLOAD
 from veil.secrecy.placement.rules.home import own_nodes, stays_at_home
 
-SIGNATURES_REMEMBERED = 65_536
-"""How many verdicts on signatures are kept, because each renewal brings the same ones: about 30 MB at most."""
+SIGNATURES_REMEMBERED = 200_000
+"""How many right signatures are kept, because claims are checked again and again: about 30 MB at most."""
+
+_right_signatures: set[bytes] = set()
+"""Their digests. An arbitrary one makes room: claims come in a circle, so the oldest is the one that is needed next."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,18 +97,25 @@ def is_endorsed(local: Local, claim: ReplicaClaim) -> bool:
         return False
     signatures = dict(claim.endorsements.signatures)
     for members, threshold in (*local.recent_committees(), (endorsing_homes(local.view, claim.leaf), 1)):
-        signers = [PeerId(member) for member in signatures.keys() & members]
-        if sum(has_signed(local.cluster, statement, signer, signatures[signer]) for signer in signers) >= threshold:
+        signers = sorted(signatures.keys() & members)
+        right = (signer for signer in signers if has_signed(local.cluster, statement, PeerId(signer), signatures[signer]))
+        if len(list(islice(right, threshold))) >= threshold:
             return True
     return False
 
 
-@lru_cache(maxsize=SIGNATURES_REMEMBERED)
 def has_signed(cluster: ClusterId, statement: Endorsement, member: PeerId, signature: bytes) -> bool:
+    """True if ``signature`` is the member's under ``statement``."""
+    name = sha256(msgpack.encode((cluster, statement, member, signature)))
+    if name in _right_signatures:
+        return True
     try:
         verify_signature(signature, cluster, statement, by=member)
     except SignatureInvalid:
         return False
+    if len(_right_signatures) >= SIGNATURES_REMEMBERED:
+        _right_signatures.pop()
+    _right_signatures.add(name)
     return True
 
 

@@ -16,7 +16,8 @@ from veil.model.wire.objects import KINDS, namespace_id, object_id, read_envelop
 from veil.model.wire.placement.endorsements import Endorsements
 from veil.model.wire.placement.holders import HolderConfirmed
 from veil.model.wire.steering import SHORT_PLACE_CHARS, place_of
-from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of
+from veil.secrecy.placement.gate import claims
+from veil.secrecy.placement.gate.claims import ReplicaClaim, endorsement_of, is_endorsed
 from veil.secrecy.placement.gate.holders import RETURN_RENEWALS, HolderGate, data_holder
 from veil.secrecy.placement.gate.verdicts import VERDICT_MAX_S
 from veil.secrecy.placement.local import RETIRED_COMMITTEE_S
@@ -49,6 +50,28 @@ def admits(gate, claim, **how):
 @pytest.mark.parametrize(("signers", "is_enough"), [((), False), ((1,), False), ((1, 1), False), ((1, 3), False), ((1, 2), True)])
 def test_it_takes_a_threshold_of_the_committee(table, gate, signers, is_enough):
     assert admits(gate, claim_of(table, 3, signers)) is is_enough
+
+
+def test_a_remembered_signature_counts_only_for_its_leaf_and_its_member(table, gate):
+    claim, other = claim_of(table, 3), claim_of(table, 2)
+    assert is_endorsed(gate.local, claim)
+    first, (_, signature) = claim.endorsements.signatures
+    assert not is_endorsed(gate.local, ReplicaClaim(other.bound, claim.endorsements))
+    assert not is_endorsed(gate.local, ReplicaClaim(claim.bound, Endorsements(signatures=(first, (table.peers[2], signature)))))
+
+
+def test_most_signatures_stay_remembered_when_there_are_a_few_too_many(table, gate, monkeypatch):
+    monkeypatch.setattr(claims, "SIGNATURES_REMEMBERED", 200)
+    monkeypatch.setattr(claims, "_right_signatures", set())
+    monkeypatch.setattr(claims, "verify_signature", verify := Mock(wraps=claims.verify_signature))
+    many = [claim_of(table, 3, (0, 1, 2), replica) for replica in range(110)]
+    assert all(is_endorsed(gate.local, claim) for claim in many)
+    assert verify.call_count == 2 * len(many), "the threshold is enough"
+    for _ in range(3):
+        verify.reset_mock()
+        assert all(is_endorsed(gate.local, claim) for claim in many)
+        assert verify.call_count < len(many)
+    assert len(claims._right_signatures) == 200
 
 
 def test_a_claim_counts_only_from_its_node_and_with_its_append(table, gate):
