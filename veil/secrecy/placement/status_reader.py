@@ -88,7 +88,7 @@ class StatusReader:
             else:
                 self._room.replica_ended()
         self.renewals_heard += 1
-        return self._coordinator.on_renew(sender, renew)
+        return self._coordinator.on_renew(sender, renew, is_proven=is_proven)
 
     def _show_held(self, sender: PeerId, renew: Renew, record: StatusRecord) -> bool:
         """Shows a holder's status, and returns True if the gate admits the sender.

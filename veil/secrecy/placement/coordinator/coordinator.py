@@ -348,7 +348,7 @@ class Coordinator:
     def on_countersignature(self, signer: PeerId, statement: Countersignature, signed: Signed) -> Effects:
         return self._binder.on_countersignature(signer, statement, signed)
 
-    def on_renew(self, sender: PeerId, renew: Renew) -> RenewReply:
+    def on_renew(self, sender: PeerId, renew: Renew, *, is_proven: bool = False) -> RenewReply:
         """Answers a renewal: a round for that replica ends, and its leaf is taken back unless it is being appended.
 
         A replica whose holder wants to be replaced is placed as one that no node holds, and handed over
@@ -362,7 +362,7 @@ class Coordinator:
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
         before = self.leases.get(key)
         has_new_status = before is not None and before.status != renew.status
-        if is_accepted := self.leases.record_renewal(sender, renew):
+        if is_accepted := self.leases.record_renewal(sender, renew, is_proven=is_proven):
             self._countersigner.note_renewal(renew.bound.leaf)
         if is_accepted and acting:
             self._follow_renewal(key, renew, has_new_status=has_new_status)

@@ -206,13 +206,16 @@ class LeaseTable:
             reason = reasons.SUPERSEDED
         return RenewReply(keep=not reason, reason=reason)
 
-    def record_renewal(self, sender: PeerId, renew: Renew) -> bool:
-        """Records a renewal. False if it is forged, is from an earlier holder, or has a leaf that does not count here."""
+    def record_renewal(self, sender: PeerId, renew: Renew, *, is_proven: bool = False) -> bool:
+        """Records a renewal. False if it is forged, is from an earlier holder, or has a leaf that does not count here.
+
+        ``is_proven``: the gate has checked this very proof in the present view.
+        """
         bound = renew.bound
         key = key_of(renew.bound.leaf)
         current = self._leases.get(key)
         stopped = renew.status.reason == reasons.STOPPED
-        if bound.leaf.peer != sender or not self._is_bound(current, bound):
+        if bound.leaf.peer != sender or not (is_proven or self._is_bound(current, bound)):
             return False
         same = current if current is not None and current.bound.leaf == bound.leaf else None
         strongest = self._stronger_proof(same.bound, bound) if same is not None else bound
