@@ -12,7 +12,8 @@ grows:
 - A NetworkPolicy that selects only by ``matchExpressions``, or names a port for all pods, is compared with every Workload.
 - Every few seconds a node checks the status, demands and copies of all objects.
 - A coordinator goes through the replicas of its shards when one comes or goes.
-- At each block, the gate checks the claim of every replica that reports to the node.
+- Each replica is renewed every few seconds, also a finished one.
+- The gate checks all claims every ten minutes, and after a change of a node, a Namespace, an account or the policy.
 
 Each of N nodes keeps N - 1 connections. Each change of a replica makes nodes hash or decode the whole answer about names, which
 has 2 MB for 30,000 replicas. A write's figure includes the timers of the 0.45 s after its block, and no figure includes the API
@@ -41,6 +42,8 @@ Meter = Callable[[], float]
 
 REPLICAS_EACH = 10
 OBJECTS_PER_POLICY = 50
+WRITE_REPLICAS_MAX = 3000
+"""Among how many replicas a write is measured at most: all of them renew before each one."""
 SETTLE_S = 0.45
 """How long after a write everything that it woke has run, rests included."""
 
@@ -52,21 +55,39 @@ async def _cluster(nodes: int) -> AsyncIterator[MadeUpCluster]:
             yield cluster
 
 
+async def _run_replicas(cluster: MadeUpCluster, replicas: int) -> None:
+    """Writes workloads with a Service each, and returns once the node shows and names their replicas."""
+    names = [f"web-{at}" for at in range(replicas // REPLICAS_EACH)]
+    cluster.write(*(cluster.workload(name, REPLICAS_EACH) for name in names), *map(cluster.service, names))
+    for bound in cluster.bounds:
+        cluster.report(bound)
+    await asyncio.sleep(SETTLE_S)
+    await cluster.play(asking=False)
+    while cluster.parts.routing.service_directory.is_listening:  # a home node that has just started gives no names
+        await cluster.play(asking=False)
+    await cluster.play()
+    assert cluster.parts.state.store.count("Instance") == replicas, "the node does not show all replicas"
+
+
 async def write_costs(
-    objects: int, *, nodes: int = 3, policies: int = 0, writes: int = 21, meter: Meter = time.process_time
+    objects: int, *, nodes: int = 3, policies: int = 0, replicas: int = 0, writes: int = 21, meter: Meter = time.process_time
 ) -> dict[str, float]:
     """Returns the median cost of one write of each kind, from its block until the node has done all that follows from it.
 
     The ``objects`` before it are ConfigMaps, Workloads without replicas and their Services, in equal parts and in one namespace.
-    Each of the ``policies`` selects one of these workloads.
+    Each of the ``policies`` selects one of these workloads. The ``replicas`` belong to further ones, and renew between writes.
     """
     async with _cluster(nodes) as cluster:
         kinds = {"ConfigMap": cluster.config_map, "Workload": cluster.workload, "Service": cluster.service}
         cluster.write(*(make(f"old-{at}") for make in kinds.values() for at in range(objects // len(kinds))))
         cluster.write(*(cluster.policy(f"old-{at}") for at in range(policies)))
+        if replicas:
+            await _run_replicas(cluster, replicas)
         await asyncio.sleep(SETTLE_S)
         costs: dict[str, list[float]] = {kind: [] for kind in kinds}
         for at in range(writes):
+            if replicas:
+                await cluster.play(asking=False)
             await asyncio.sleep(LISTED_S)  # so that each Service's write has the names read again
             for kind, make in kinds.items():
                 change, began = make(name := f"new-{at}"), meter()
@@ -80,19 +101,10 @@ async def write_costs(
 async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = time.process_time) -> dict[str, dict[str, float]]:
     """Returns a home node's work for each second, by its cause: while nothing changes, and while replicas do.
 
-    Each workload has a Service. While replicas change, one becomes unready each second. A block comes each second.
+    While replicas change, one becomes unready each second. A block comes each second.
     """
     async with _cluster(nodes) as cluster:
-        names = [f"web-{at}" for at in range(replicas // REPLICAS_EACH)]
-        cluster.write(*(cluster.workload(name, REPLICAS_EACH) for name in names), *map(cluster.service, names))
-        for bound in cluster.bounds:
-            cluster.report(bound)
-        await asyncio.sleep(SETTLE_S)
-        await cluster.play(asking=False)
-        while cluster.parts.routing.service_directory.is_listening:  # a home node that has just started gives no names
-            await cluster.play(asking=False)
-        await cluster.play()
-        assert cluster.parts.state.store.count("Instance") == replicas, "the node does not show all replicas"
+        await _run_replicas(cluster, replicas)
         assert cluster.answered_bytes > replicas * 32 * min(nodes - 1, replicas), "the node does not name all replicas"
         return {
             "steady": await _load(cluster, periods, meter, changing=False),
@@ -137,6 +149,8 @@ def measure(*, objects: int, nodes: int, replicas: int, periods: int, writes: in
     for many in (100, objects):
         policies = many // OBJECTS_PER_POLICY
         costs[f"{many} objects, {policies} policies"] = in_virtual_time(write_costs(many, policies=policies, writes=writes))
+    many = min(replicas, WRITE_REPLICAS_MAX)
+    costs[f"{many} replicas"] = in_virtual_time(write_costs(100, nodes=nodes, replicas=many, writes=writes))
     load = in_virtual_time(home_load(nodes, replicas, periods=periods))
     return {
         "write_cpu_ms": {size: {kind: round(cost * 1000, 2) for kind, cost in each.items()} for size, each in costs.items()},

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -10,6 +11,8 @@ from bench import growth
 from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
 from tests.doubles.lines import lines_counted
 from veil.node.instances.reports import SHOWS_S
+from veil.secrecy.placement.coordinator import leases
+from veil.secrecy.placement.gate import holders
 
 
 def write_lines(objects: int) -> dict[str, float]:
@@ -26,6 +29,28 @@ def home_lines(nodes: int, replicas: int) -> dict[str, float]:
 def test_a_write_costs_the_same_among_many_objects() -> None:
     few, many = write_lines(10), write_lines(300)
     assert all(many[kind] < 1.1 * few[kind] for kind in few), (few, many)
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_write_costs_about_the_same_among_ten_times_the_replicas() -> None:
+    def lines(replicas: int) -> dict[str, float]:
+        with lines_counted() as meter:
+            return in_virtual_time(growth.write_costs(0, replicas=replicas, writes=5, meter=meter))
+
+    few, many = lines(20), lines(200)
+    assert all(many[kind] < 1.3 * few[kind] for kind in few), (few, many)
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("replicas", [20, 200])
+def test_blocks_and_renewals_have_no_claim_checked_again(replicas: int) -> None:
+    with (
+        patch.object(holders, "is_bound", wraps=holders.is_bound) as in_gate,
+        patch.object(leases, "is_bound", wraps=leases.is_bound) as in_leases,
+    ):
+        load = in_virtual_time(growth.home_load(3, replicas, periods=1, meter=lambda: in_gate.call_count + in_leases.call_count))
+    assert in_gate.call_count == replicas
+    assert load["steady"]["all"] == load["changing"]["all"] == 0
 
 
 def test_a_status_follows_without_a_write_when_the_node_ceases_to_show_a_workload(tmp_path: Path) -> None:
@@ -64,5 +89,5 @@ def test_a_renewal_costs_the_same_among_many_nodes() -> None:
 def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]) -> None:
     growth.main(["--short", "--json"])
     found = json.loads(capsys.readouterr().out)
-    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 5
+    assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 6
     assert all(found["home_cores"][state]["all"] > 0 for state in ("steady", "changing"))
