@@ -39,6 +39,6 @@ def shortcuts() -> Iterator[None]:
         patch.setattr(CandidateDraws, "slices", slices)
         for module in (messages, signed):
             patch.setattr(module, "decode", lru_cache(MESSAGES_REMEMBERED)(decode))
-        for name in ("_read", "open_signed"):
+        for name in ("read_signed", "open_signed"):
             patch.setattr(messages, name, lru_cache(MESSAGES_REMEMBERED)(getattr(messages, name)))
         yield
