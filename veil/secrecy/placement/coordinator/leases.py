@@ -277,11 +277,15 @@ class LeaseTable:
         return RenewReply(keep=True, reason=hindrance, informed=informed and key not in self._earlier)
 
     def drop_declined(self, sender: PeerId, decline: Decline) -> list[ReplicaKey]:
-        """Ends the leases that their winner has declined, and returns the replicas that have no holder then."""
+        """Ends the leases that their winner has declined, and returns the replicas that have no holder then.
+
+        A retired replica's holder also declines while the containers stop. Its lease lasts until it reports their end.
+        """
         over = [
             key
             for key, lease in self._leases.items()
             if lease.peer == sender and lease.bound.leaf.round == decline.round and key.replica in decline.replicas
+            if not (lease.renewed and self.is_retired(key))
         ]
         return [key for key in over if self._drop(key)]
 
