@@ -176,6 +176,8 @@ class Coordinator:
 
     def _retire(self, key: ReplicaKey) -> None:
         self.takeovers.places.note_retired(key, self.leases.get(key))
+        if not self.leases.is_retired(key):
+            self._winners.note_retired(key)
         self.leases.retire(key)
 
     def _stop_placing(self, key: ReplicaKey, *, moving: bool = False) -> None:
@@ -228,6 +230,7 @@ class Coordinator:
             effects += round.tick() + self._collect_results(round)
         effects += self.groups.tick()
         effects += self._binder.tick()
+        effects += self._winners.prompt_retired()
         effects += self._report_gone()
         return effects + self._scheduler.open_rounds()
 

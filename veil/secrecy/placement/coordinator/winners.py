@@ -11,7 +11,7 @@ from collections.abc import Callable
 from veil.base.types import ObjectId, PeerId, ReplicaKey, Shard
 from veil.model.wire.placement.rounds import AnyBound
 from veil.secrecy.placement import reasons
-from veil.secrecy.placement.coordinator.leases import LeaseTable
+from veil.secrecy.placement.coordinator.leases import Lease, LeaseTable
 from veil.secrecy.placement.coordinator.outcome import Accepted
 from veil.secrecy.placement.coordinator.proofs import WinnerProof
 from veil.secrecy.placement.effects import Effects
@@ -27,6 +27,7 @@ class Winners:
         self.local = local
         self._leases = leases
         self._proofs: dict[ReplicaKey, WinnerProof] = {}
+        self._to_prompt: list[Lease] = []
         self._due_s = 0.0
         self._key_requests: set[tuple[PeerId, bytes, bytes]] = set()
         """The winners, rounds and roots for which keys were asked since the last repetition."""
@@ -39,6 +40,23 @@ class Winners:
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a winner that has what it needs, or does not hold the replica."""
         self._proofs.pop(key, None)
+
+    def note_retired(self, key: ReplicaKey) -> None:
+        """Notes that a replica is to stop. The holder of a deleted workload reads that on the chain, and needs no prompt."""
+        lease = self._leases.get(key)
+        if lease is None or not lease.renewed or lease.status.phase in ("Succeeded", "Failed"):
+            return
+        if find_workload(self.local.view, key.object_id) is not None:
+            self._to_prompt.append(lease)
+
+    def prompt_retired(self) -> Effects:
+        """Sends the holder of each newly retired replica its proof of placement.
+
+        The holder answers with a renewal, and the reply to that tells it to stop, earlier than at its next regular renewal.
+        """
+        leases = self._to_prompt
+        self._to_prompt = []
+        return [self.local.send(lease.peer, lease.bound) for lease in leases]
 
     def notify_again(self, is_acting: Callable[[Shard], bool]) -> Effects:
         """Tells winners again that were not heard yet, or wait for a key or for this node's word that they are alone."""

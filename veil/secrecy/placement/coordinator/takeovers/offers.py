@@ -138,7 +138,7 @@ class TakeoverOffers:
             workload = find_workload(self.local.view, heir)
             if workload is not None and parts is not None and self._may_take_over(workload, parts.key_epoch):
                 self._offer(workload, parts.key_epoch)
-        return [*self.places.prompt_holders(), *self.send_due()]
+        return self.send_due()
 
     def send_due(self) -> Effects:
         """Sends the offers that are new, or have had no answer for a while."""

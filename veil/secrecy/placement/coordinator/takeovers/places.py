@@ -18,7 +18,6 @@ from veil.model.wire.placement.rounds import Bound, Renew
 from veil.model.wire.placement.takeovers import OfferedPlaces
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.leases import Lease
-from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log import takeovers
 from veil.secrecy.placement.log.bindings import is_bound
@@ -50,26 +49,13 @@ class KnownPlaces:
         self.local = local
         self._by_heir: dict[ObjectId, _Inheritance] = {}
         self._used = BoundedDict[Digest, None](USED_REMEMBERED_MAX)
-        self._to_prompt: list[Lease] = []
 
     def note_retired(self, key: ReplicaKey, lease: Lease | None) -> None:
         """Notes that a retired replica's place will fall vacant, if the replica was ready and a new template replaces it."""
         workload = find_workload(self.local.view, key.object_id)
         is_replaced = workload is not None and workload.generation != key.generation
         if is_replaced and lease is not None and lease.status.ready and takeovers.are_allowed(self.local.view):
-            ending = self._by_heir.setdefault(key.object_id, _Inheritance()).ending
-            if key not in ending:
-                self._to_prompt.append(lease)
-            ending.setdefault(key, self.local.now())
-
-    def prompt_holders(self) -> Effects:
-        """Sends the holder of each newly retired replica its proof of placement.
-
-        The holder answers with a renewal, and the reply to that tells it to stop, earlier than at its next regular renewal.
-        """
-        leases = self._to_prompt
-        self._to_prompt = []
-        return [self.local.send(lease.peer, lease.bound) for lease in leases]
+            self._by_heir.setdefault(key.object_id, _Inheritance()).ending.setdefault(key, self.local.now())
 
     def note_status(self, renew: Renew) -> None:
         """Records a vacant place if a holder's changed status says that it has stopped or succeeded."""
