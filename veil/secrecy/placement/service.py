@@ -79,6 +79,9 @@ from veil.secrecy.placement.winner.finished_work import ALREADY_DONE
 
 log = logging.getLogger(__name__)
 
+TIMER_SLACK_S = 0.001
+"""How long after a due time a tick is set: a timer may fire a little early."""
+
 STILL_SHARE = 0.25
 STILL_TICK_S = 0.5
 """The pause between two ticks is STILL_SHARE of the time since the last activity, up to STILL_TICK_S.
@@ -266,7 +269,7 @@ class PlacementService:
         self._perform(self._core.holdings.give_up())
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Records the agent's status of a replica, which the next renewal carries."""
+        """Records the agent's status of a replica. Other nodes get it with the next renewal."""
         self._core.status_changed(key, status)
         for callback in self._status_callbacks:
             callback()
@@ -440,8 +443,10 @@ class PlacementService:
         self._woken.set()
 
     def _pause_s(self) -> float:
-        idle_s = self._local.now() - self._active_s
-        return max(self._local.settings.tick_s, min(STILL_SHARE * idle_s, STILL_TICK_S))
+        """Returns the pause before the next tick. It ends when a renewal is due, whose delay would show the last activity."""
+        now = self._local.now()
+        pause_s = max(self._local.settings.tick_s, min(STILL_SHARE * (now - self._active_s), STILL_TICK_S))
+        return min(pause_s, self._core.renewals.next_due_s() - now + TIMER_SLACK_S)
 
     def _notify_coordination(self) -> None:
         acting = self._core.coordinator.shards.acting()

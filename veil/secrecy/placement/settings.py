@@ -123,6 +123,12 @@ class PlacementSettings:
 
     That shows observers when something happens, so it suits only private networks.
     """
+    start_beats: tuple[tuple[float, float], ...] = ()
+    """Pairs of an age and a period: a replica that was bound less than that age ago is renewed with that period.
+
+    The line shows a binding anyway, and these beats do not depend on the status. Each period divides the next and ``renew_s``, so
+    that replicas of all ages share messages.
+    """
     quiet_renewals: int = 1
     """While nothing changes, a winner renews only after so many times ``renew_s``."""
     status_min_bytes: int = CLASS_BYTES
@@ -196,8 +202,12 @@ LAN = PlacementSettings(
     backoff_max_s=300.0,
     waiting_max_s=3600.0,
     tick_s=0.1,
+    start_beats=((3.0, 0.25), (15.0, 1.0)),
 )
-"""The preset for machines in one region and a public chain: half a minute of silence before anything is placed twice."""
+"""The preset for machines in one region and a public chain: half a minute of silence before anything is placed twice.
+
+Most containers are ready within 3 s, and those with a probe of the default period within 15 s. The beats add about 21 batches.
+"""
 
 PRESETS = {"dev": DEV, "lan": LAN, "wan": LAN}
 """``wan`` uses the LAN figures, because a message crosses the earth within a round's seconds. Only SWIM is slower there."""
@@ -208,4 +218,4 @@ def for_small_member(settings: PlacementSettings) -> PlacementSettings:
 
     A lease still outlasts one lost renewal, and a node that has just started still hears this one within three ``renew_s``.
     """
-    return replace(settings, quiet_renewals=2, status_min_bytes=128, renew_on_change=True, cover_tick_s=0)
+    return replace(settings, quiet_renewals=2, status_min_bytes=128, renew_on_change=True, start_beats=(), cover_tick_s=0)

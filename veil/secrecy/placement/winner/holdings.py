@@ -579,6 +579,7 @@ class Holdings:
             progress.tenure = Tenure(is_fenced(binding.template), new_appends, alone_s=self.local.now(), is_confirmed=True)
             self._put(key, replace(binding, state="bound"))
             log.info("round %s bound", bound.leaf.round.hex()[:8])
+            self._renewals.note_bound(key)
             return self.renew_now(key)
         return self._await_key(key, binding)
 

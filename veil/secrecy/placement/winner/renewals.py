@@ -3,8 +3,12 @@
 Renewals go to every coordinator that may act for the shard, so a stand-in that takes over learns of a binding within one period.
 Only the reply of such a coordinator can end a binding. A node renews all its replicas at the same moment, so that one message
 can carry them (:mod:`veil.secrecy.placement.status.batches`). Each node has another moment.
+
+A changed status reaches this node itself at once. Other nodes get it with the next renewal, so that the line does not show when
+it changed. Renewals are faster for some seconds after a binding, while a user waits for the replica.
 """
 
+import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -56,6 +60,9 @@ class RenewalSchedule:
         """Returns what the agent has to add for home nodes."""
         self._status: dict[ReplicaKey, InstanceStatus] = {}
         self._due_s: dict[ReplicaKey, float] = {}
+        self._bound_s: dict[ReplicaKey, float] = {}
+        self._changed: set[ReplicaKey] = set()
+        """The replicas whose status has changed since this node last reported it to itself."""
         self._records: dict[ReplicaKey, StatusRecord] = {}
         """What was last said of each replica: most renewals say the same again."""
         self._ends: dict[ReplicaKey, _End] = {}
@@ -63,14 +70,20 @@ class RenewalSchedule:
         self._moment_s = local.peer[0] / 256 * local.settings.renew_s
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Records the agent's status. It goes out with the next renewal, or at once with ``renew_on_change``."""
+        """Records the agent's status. Others get it with the next renewal, or at once with ``renew_on_change``."""
         before = self._status.get(key)
         self._status[key] = status
         if status.has_begun:
             self.begun.add(key)
         previous = (before.phase, before.ready, before.reason) if before else None
-        if self.local.settings.renew_on_change and previous != (status.phase, status.ready, status.reason):
-            self._due_s[key] = self.local.now()
+        if previous != (status.phase, status.ready, status.reason):
+            self._changed.add(key)
+            if self.local.settings.renew_on_change:
+                self._due_s[key] = self.local.now()
+
+    def note_bound(self, key: ReplicaKey) -> None:
+        """Notes that the replica may start now, which begins its ``start_beats``."""
+        self._bound_s[key] = self.local.now()
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
         """Notes that exactly these replicas are to move to other nodes from now on."""
@@ -98,6 +111,8 @@ class RenewalSchedule:
         self.begun.discard(key)
         self._status.pop(key, None)
         self._due_s.pop(key, None)
+        self._bound_s.pop(key, None)
+        self._changed.discard(key)
         self._records.pop(key, None)
 
     def due(self, bindings: Iterable[Binding]) -> Effects:
@@ -108,7 +123,20 @@ class RenewalSchedule:
             key = binding.key
             if binding.bound and now >= self._due_s.get(key, 0.0):
                 effects += self.renew(binding)
+            elif binding.bound and key in self._changed:
+                effects += self._report_to_self(binding)
+        self._changed.clear()
         return effects + self._repeat_ends(now)
+
+    def next_due_s(self) -> float:
+        """Returns when the next renewal falls due (monotonic); infinity if none will."""
+        now = self.local.now()
+        return min((due_s for due_s in self._due_s.values() if due_s > now), default=math.inf)
+
+    def _report_to_self(self, binding: Binding) -> Effects:
+        own = self.local.peer
+        is_receiver = own in self._receivers(Shard(bound_of(binding.bound).shard), binding.key)
+        return [SendStatus(own, binding.key, self.record_for(own, binding))] if is_receiver else []
 
     def renew(self, binding: Binding) -> Effects:
         """Sends one renewal now, to the shard's coordinators and the home nodes."""
@@ -118,7 +146,7 @@ class RenewalSchedule:
         record = self._record(binding)
         shard = Shard(bound_of(binding.bound).shard)
         is_quiet = record is last and binding.state == "bound" and key not in self.moving
-        self._due_s[key] = self._next_s(self.local.settings.quiet_renewals if is_quiet else 1)
+        self._due_s[key] = self._next_s(self._period_s(key, is_quiet=is_quiet))
         return [SendStatus(peer, key, self._readable(peer, key, record)) for peer in self._receivers(shard, key)]
 
     def record_for(self, peer: PeerId, binding: Binding) -> StatusRecord:
@@ -147,10 +175,17 @@ class RenewalSchedule:
             self._records[key] = StatusRecord(number=number, report=renew, endorsements=claim.endorsements, details=details)
         return self._records[key]
 
-    def _next_s(self, cadences: int = 1) -> float:
-        """Returns when this node next renews: at its own fixed offset, and at most ``cadences`` times ``renew_s`` from now."""
-        renew_s = cadences * self.local.settings.renew_s
-        return ((self.local.now() - self._moment_s) // renew_s + 1) * renew_s + self._moment_s
+    def _period_s(self, key: ReplicaKey, *, is_quiet: bool) -> float:
+        settings = self.local.settings
+        age_s = self.local.now() - self._bound_s.get(key, -math.inf)
+        for until_s, period_s in settings.start_beats:
+            if age_s < until_s:
+                return period_s
+        return settings.renew_s * (settings.quiet_renewals if is_quiet else 1)
+
+    def _next_s(self, period_s: float) -> float:
+        """Returns when this node next renews: at its own fixed offset, and at most ``period_s`` from now."""
+        return ((self.local.now() - self._moment_s) // period_s + 1) * period_s + self._moment_s
 
     # ends
 
@@ -165,7 +200,7 @@ class RenewalSchedule:
         record = StatusRecord(number=number, report=Renew(bound=bound, status=stopped), endorsements=endorsements)
         receivers = self._receivers(Shard(bound.shard), key)
         self._ends[key] = _End(record, set(receivers), now + SILENT_LEASES * self.local.settings.lease_s)
-        self._ends_due_s = self._next_s()
+        self._ends_due_s = self._next_s(self.local.settings.renew_s)
         return [SendStatus(peer, key, record) for peer in receivers]
 
     def note_answer(self, key: ReplicaKey, peer: PeerId, number: int) -> None:
@@ -178,7 +213,7 @@ class RenewalSchedule:
     def _repeat_ends(self, now: float) -> Effects:
         if not self._ends or now < self._ends_due_s:
             return []
-        self._ends_due_s = self._next_s()
+        self._ends_due_s = self._next_s(self.local.settings.renew_s)
         self._ends = {key: end for key, end in self._ends.items() if now < end.until_s}
         return [SendStatus(peer, key, end.record) for key, end in self._ends.items() for peer in sorted(end.unanswered_by)]
 
