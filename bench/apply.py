@@ -5,6 +5,8 @@ Kubernetes with two nodes gets the same file by ``kubectl apply``, and a Docker 
 create``. Every replica has a network of its own. All are up on this machine together and take turns, so that they meet the same
 noise; each has cleaned up before the next begins. Times are medians, and a ratio is that of the medians.
 
+A start is also timed until ``kubectl wait`` has seen all replicas ready, and a rollout until ``kubectl rollout status`` returns.
+
 For the rows ``founded_…``, a cluster of ``veil dev up --founded`` with its members' chain takes the plain one's place.
 
 :mod:`bench.busy` says what a busy machine is, and :mod:`bench.at_rest` how memory is counted.
@@ -13,13 +15,13 @@ For the rows ``founded_…``, a cluster of ``veil dev up --founded`` with its me
 import argparse
 import json
 import os
+import shutil
 import signal
 import statistics
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -27,8 +29,16 @@ from typing import Any
 from bench import at_rest, swarm
 from bench.busy import scheduled_by
 from bench.kubernetes import cluster as kubernetes
+from bench.kubernetes.machine import SEARCH_PATH
 from bench.mesh.wires import wires
-from bench.orchestrators import Demand, KubernetesOrchestrator, Orchestrator, SwarmOrchestrator, VeilOrchestrator
+from bench.orchestrators import (
+    Demand,
+    KubectlOrchestrator,
+    KubernetesOrchestrator,
+    Orchestrator,
+    SwarmOrchestrator,
+    VeilOrchestrator,
+)
 from bench.rounds import PRODUCTION_KEYS, Cluster
 from veil.cli.dev_cluster.layout import Layout
 
@@ -40,6 +50,8 @@ THREE_OWN = Demand(replicas=3, cpu_milli=50)
 """A founded node lends half of its third. On two cores the rest holds these, but only two of THREE: the last has to borrow."""
 THIRTY = Demand(replicas=30, cpu_milli=50)
 BURST = Demand(workloads=20, replicas=3, cpu_milli=20)
+ROLLOUT = Demand(replicas=30, cpu_milli=5, one_by_one=True)
+"""It asks for about as much as THREE_OWN."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +67,7 @@ class Row:
     @property
     def is_long(self) -> bool:
         """A long row has half as many runs, and Swarm takes no part in it."""
-        return self.busy or self.demand.workloads > 1
+        return self.busy or self.demand.workloads > 1 or self.demand.one_by_one
 
 
 ROWS = {
@@ -67,8 +79,11 @@ ROWS = {
     "killed": Row("a killed container", THREE, kills=True),
     "founded_three": Row("3 replicas, founded", THREE_OWN, founded=True),
     "founded_borrowing": Row("3 replicas, one borrows", THREE, founded=True),
+    "founded_rollout": Row("a rollout of 30, founded", ROLLOUT, founded=True),
 }
-"""A row NAME gives the fields NAME_s, and for each peer NAME_PEER_s and NAME_vs_PEER."""
+"""A row NAME gives the fields NAME_s, and for each peer NAME_PEER_s and NAME_vs_PEER. A start gives them for NAME_ready too."""
+
+READY = "_ready"
 
 IDLE = "idle"
 
@@ -89,16 +104,30 @@ def fields_of(row: str, times: Mapping[str, Sequence[float]]) -> dict[str, float
     return fields
 
 
-def time_row(row: Row, everyone: Sequence[Orchestrator], options: argparse.Namespace) -> dict[str, list[float]]:
-    """Returns the times by orchestrator."""
+def time_once(row: Row, orchestrator: Orchestrator, options: argparse.Namespace) -> dict[str, float]:
+    """Returns the seconds of one run, by what their fields add to the row's name."""
+    demand = replace(row.demand, kind=options.kind)
+    load = options.load if row.busy else 0
+    if row.kills:
+        return {"": orchestrator.time_restart(demand)}
+    if not isinstance(orchestrator, KubectlOrchestrator):
+        return {"": orchestrator.time_start(demand, load)}
+    if demand.one_by_one:
+        return {"": orchestrator.time_rollout(replace(demand, kind="Deployment"))}
+    running_s, ready_s = orchestrator.time_ready(demand, load)
+    return {"": running_s, READY: ready_s}
 
-    def once(one: Orchestrator) -> float:
-        demand = replace(row.demand, kind=options.kind)
-        return one.time_restart(demand) if row.kills else one.time_start(demand, options.load if row.busy else 0)
 
+def time_row(name: str, everyone: Sequence[Orchestrator], options: argparse.Namespace) -> dict[str, dict[str, list[float]]]:
+    """Returns the times by the name of their fields, and by orchestrator."""
+    row = ROWS[name]
     taking = [one for one in everyone if not (row.is_long and one.name == "swarm")]
     runs = (options.runs + 1) // 2 if row.is_long else options.runs
-    return dict(zip((one.name for one in taking), in_turn(runs, *(partial(once, one) for one in taking)), strict=True))
+    times: dict[str, dict[str, list[float]]] = {}
+    for orchestrator in taking * runs:
+        for suffix, took_s in time_once(row, orchestrator, options).items():
+            times.setdefault(name + suffix, {}).setdefault(orchestrator.name, []).append(round(took_s, 3))
+    return times
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
@@ -116,12 +145,13 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         for founded, names in groupby(rows, lambda name: rows[name].founded):
             with _veil_cluster(options.dirs, founded=founded) as veil:
                 everyone = [veil, *peers]
-                first = {one.name: round(one.time_start(replace(THREE, kind=options.kind)), 3) for one in everyone}
+                first = {one.name: round(time_once(ROWS["three"], one, options)[""], 3) for one in everyone}
                 fields["founded_first_s" if founded else "first_s"] = first
-                for name in names:
-                    times = fields.setdefault("times_s", {})[name] = time_row(rows[name], everyone, options)
-                    print(f"{name}: {json.dumps(times)}", file=sys.stderr)
-                    fields |= fields_of(name, times)
+                for row in names:
+                    for name, times in time_row(row, everyone, options).items():
+                        fields.setdefault("times_s", {})[name] = times
+                        print(f"{name}: {json.dumps(times)}", file=sys.stderr)
+                        fields |= fields_of(name, times)
     return fields
 
 
@@ -153,10 +183,11 @@ def show(fields: Mapping[str, Any]) -> None:
         f"medians of {fields['runs']} on {fields['cores']} cores, load {fields['load_average']} before; seconds until running\n"
     )
     print(f"{'':28}{'Veil':>11}" + "".join(f"{peer.title():>11}{'ratio':>11}" for peer in PEERS))
-    for name, row in ROWS.items():
+    lines = [line for name, row in ROWS.items() for line in ((name, row.title), (name + READY, "  until ready"))]
+    for name, title in lines:
         keys = [f"{name}_s", *(key for peer in PEERS for key in (f"{name}_{peer}_s", f"{name}_vs_{peer}"))]
         if keys[0] in fields:
-            print(f"{row.title:28}" + "".join(f"{fields[key]:11.2f}" if key in fields else f"{'-':>11}" for key in keys))
+            print(f"{title:28}" + "".join(f"{fields[key]:11.2f}" if key in fields else f"{'-':>11}" for key in keys))
     if "busy_processes" in fields:
         print(
             f"\nbusy: {fields['busy_processes']} processes compute, and the processor is shared by {fields['busy_scheduled_by']}"
@@ -174,11 +205,13 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.apply", description="From a user's command to running containers.")
     parser.add_argument("--beside", choices=PEERS, nargs="+", action="extend", default=[], help="peers that take turns with Veil")
     parser.add_argument("--rows", choices=[*ROWS, IDLE], nargs="+", default=[*ROWS, IDLE], help="what is measured (default: all)")
-    parser.add_argument("--runs", type=int, default=5, help="of each row; half as many of the burst and on the busy machine")
+    parser.add_argument("--runs", type=int, default=5, help="of each row; half as many of burst, rollout and busy machine")
     parser.add_argument("--load", type=int, default=20, help="processes that keep the busy machine busy")
     parser.add_argument("--rest", type=float, default=15.0, metavar="SECONDS", help="how long nodes are left alone for `idle`")
     kinds = ("Deployment", "Workload")
-    parser.add_argument("--kind", choices=kinds, default=kinds[0], help="a Workload's replicas use the node's network")
+    parser.add_argument(
+        "--kind", choices=kinds, default=kinds[0], help="of all but the rollout; a Workload's replicas use the node's network"
+    )
     parser.add_argument(
         "--dir",
         dest="dirs",
@@ -218,6 +251,8 @@ def interrupt_once() -> None:
 
 def main() -> None:
     options = parse(sys.argv[1:])
+    if not shutil.which("kubectl", path=SEARCH_PATH):
+        sys.exit("not installed: kubectl (`make .setup/kubernetes` fetches it)")
     interrupt_once()
     fields = measure(options)
     if options.json:

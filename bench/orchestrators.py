@@ -1,7 +1,7 @@
 """Veil, Kubernetes and Docker Swarm behind one interface, so that a bench can ask the same of each.
 
 Veil and Kubernetes get the same file from their own command. Each request's programs sleep for another number of seconds, which
-tells them apart from all others.
+tells them apart from all others. One kubectl waits for both.
 """
 
 import json
@@ -13,14 +13,16 @@ import tempfile
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 
 import psutil
 
 from bench.busy import busy
 from bench.kubernetes.cluster import Kubernetes
+from bench.kubernetes.machine import COMMAND_DEADLINE_S, SEARCH_PATH
 from bench.running import Programs
 from bench.swarm import Swarm
 from veil.cli.dev_cluster.layout import Layout
@@ -50,12 +52,18 @@ class Demand:
     kind: str = "Deployment"
     apart: bool = False
     """No two replicas of a Deployment share a node."""
+    one_by_one: bool = False
+    """A rollout of a Deployment starts one more replica at a time, and ends an old one when that is ready."""
+    replaces: str = ""
+    """The word of the demand whose workloads this one changes."""
     word: str = field(init=False, default_factory=lambda: str(next(_words)))
     """The programs' argument. ``dataclasses.replace`` draws a new one."""
 
     def manifests(self) -> str:
         """Returns the file."""
-        return "\n---\n".join(json.dumps(self._manifest(f"w{self.word}-{number}")) for number in range(self.workloads))
+        return "\n---\n".join(
+            json.dumps(self._manifest(f"w{self.replaces or self.word}-{number}")) for number in range(self.workloads)
+        )
 
     def _manifest(self, name: str) -> Obj:
         return _deployment(name, self) if self.kind == "Deployment" else workload(name, self.replicas, self.cpu_milli, self.word)
@@ -86,6 +94,8 @@ def _deployment(name: str, demand: Demand) -> Obj:
         pod["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     template = {"metadata": {"labels": labels}, "spec": pod}
     spec = {"replicas": demand.replicas, "selector": {"matchLabels": labels}, "template": template}
+    if demand.one_by_one:
+        spec["strategy"] = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}
 
 
@@ -165,7 +175,45 @@ def _file_of(demand: Demand) -> Iterator[str]:
         yield file.name
 
 
-class VeilOrchestrator(Orchestrator):
+class KubectlOrchestrator(Orchestrator):
+    """One that kubectl can wait for, as a user's script does."""
+
+    @abstractmethod
+    def kubectl(self, *arguments: str) -> None:
+        """Raises NodeUnavailable when it fails."""
+
+    def time_ready(self, demand: Demand, load: int = 0) -> tuple[float, float]:
+        """Returns the seconds from the command until all programs run, and until ``kubectl wait`` has seen all of them ready."""
+        with busy(load), ThreadPoolExecutor(1) as pool:
+            began_s = time.time()
+            self.create(demand)
+            ready = pool.submit(self._wait, demand, "wait", f"--for=jsonpath={{.status.readyReplicas}}={demand.replicas}")
+            running_s = self.programs.wait(demand.word, demand.workloads * demand.replicas, RUNNING_DEADLINE_S)
+        ready_s = ready.result()
+        self.remove(demand)
+        return running_s - began_s, ready_s - began_s
+
+    def time_rollout(self, demand: Demand) -> float:
+        """Returns the seconds from applying a new template until ``kubectl rollout status`` returns, and its programs run."""
+        self.start(demand)
+        self._wait(demand, "rollout", "status")
+        self.wait_calm()
+        successor = replace(demand, replaces=demand.word)
+        began_s = time.time()
+        self.create(successor)
+        self._wait(successor, "rollout", "status")
+        took_s = self.programs.wait(successor.word, demand.workloads * demand.replicas, RUNNING_DEADLINE_S) - began_s
+        self.remove(successor)
+        return took_s
+
+    def _wait(self, demand: Demand, *command: str) -> float:
+        """Returns when kubectl has returned (Unix seconds)."""
+        with _file_of(demand) as file:
+            self.kubectl(*command, f"--timeout={COMMAND_DEADLINE_S:.0f}s", "-f", file)
+            return time.time()
+
+
+class VeilOrchestrator(KubectlOrchestrator):
     """A development cluster."""
 
     name = "veil"
@@ -183,6 +231,12 @@ class VeilOrchestrator(Orchestrator):
     def pids(self) -> list[int]:
         return [pid for node in status_of(self.layout)["nodes"] for pid in node["pids"].values()]
 
+    def kubectl(self, *arguments: str) -> None:
+        environment = {"PATH": SEARCH_PATH, "HOME": str(self.layout.root), "KUBECONFIG": str(self.layout.kubeconfig)}
+        done = subprocess.run(["kubectl", *arguments], capture_output=True, text=True, env=environment)
+        if done.returncode:
+            raise NodeUnavailable(f"kubectl {arguments[0]} ended with {done.returncode}: {done.stderr.strip()[-500:]}")
+
     def _command(self, verb: str, demand: Demand) -> None:
         environment = os.environ | {"VEIL_KUBECONFIG": str(self.layout.kubeconfig)}
         with _file_of(demand) as file:
@@ -193,7 +247,7 @@ class VeilOrchestrator(Orchestrator):
             raise NodeUnavailable(f"veil {verb} ended with {done.returncode}: {done.stderr.strip()[-500:]}")
 
 
-class KubernetesOrchestrator(Orchestrator):
+class KubernetesOrchestrator(KubectlOrchestrator):
     """It is asked by kubectl."""
 
     name = "kubernetes"
@@ -211,6 +265,9 @@ class KubernetesOrchestrator(Orchestrator):
         with _file_of(demand) as file:
             self.cluster.kubectl("delete", "-f", file)
         self.cluster.wait("the pods to go", lambda: not self.cluster.kubectl("get", "pods", "--output=name"))
+
+    def kubectl(self, *arguments: str) -> None:
+        self.cluster.kubectl(*arguments)
 
     def pids(self) -> list[int]:
         return [pid for machine in (self.cluster.control, *self.cluster.nodes) for pid in machine.pids().values()]

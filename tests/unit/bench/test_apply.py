@@ -1,20 +1,24 @@
 """The bench of `veil apply`: its figures have the names that are quoted, and running is what the kernel says runs."""
 
+import json
 import os
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from bench import running
-from bench.apply import BURST, PEERS, ROWS, fields_of, in_turn, parse, show
+from bench.apply import BURST, PEERS, ROLLOUT, ROWS, fields_of, in_turn, parse, show, time_row
 from bench.at_rest import of_veil
 from bench.footprint import Footprint
+from bench.orchestrators import KubectlOrchestrator, Orchestrator
 from bench.running import Programs
 
 QUOTED = """three_s three_vs_swarm thirty_vs_swarm burst_20x3_s idle_cpu idle_rss_mb
-three_vs_kubernetes thirty_vs_kubernetes burst_20x3_vs_kubernetes founded_three_vs_kubernetes"""
+three_vs_kubernetes thirty_vs_kubernetes burst_20x3_vs_kubernetes founded_three_vs_kubernetes
+founded_rollout_vs_kubernetes"""
 
 
 def node(*parts: str) -> dict[str, Footprint]:
@@ -41,6 +45,41 @@ def test_the_table_shows_a_peer_only_where_there_was_one(capsys: pytest.CaptureF
     show({"runs": 5, "cores": 2, "load_average": 0.1} | fields_of("three", {"veil": [1.0], "swarm": [2.0]}))
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[2:] for line in lines if "replicas" in line] == [["1.00", "-", "-", "2.00", "0.50"]]
+
+
+def orchestrator(name: str, kind: type[Orchestrator], **times_s: object) -> Mock:
+    double = Mock(spec=kind, **{f"{method}.return_value": value for method, value in times_s.items()})
+    double.name = name
+    return double
+
+
+def test_a_start_is_also_timed_until_ready_where_kubectl_can_wait(capsys: pytest.CaptureFixture[str]) -> None:
+    everyone = [
+        orchestrator("veil", KubectlOrchestrator, time_ready=(1.0, 6.0)),
+        orchestrator("kubernetes", KubectlOrchestrator, time_ready=(2.0, 3.0)),
+        orchestrator("swarm", Orchestrator, time_start=4.0),
+    ]
+    times = time_row("three", everyone, parse(["--runs=1"]))
+    assert times == {
+        "three": {"veil": [1.0], "kubernetes": [2.0], "swarm": [4.0]},
+        "three_ready": {"veil": [6.0], "kubernetes": [3.0]},
+    }
+    fields = fields_of("three_ready", times["three_ready"])
+    assert fields["three_ready_vs_kubernetes"] == 2.0
+    show({"runs": 1, "cores": 2, "load_average": 0.1} | fields)
+    assert capsys.readouterr().out.splitlines()[-1].split() == ["until", "ready", "6.00", "3.00", "2.00", "-", "-"]
+
+
+def test_a_rollout_has_half_the_runs_and_no_swarm() -> None:
+    everyone = [orchestrator("veil", KubectlOrchestrator, time_rollout=40.0), orchestrator("swarm", Orchestrator)]
+    assert time_row("founded_rollout", everyone, parse(["--runs=4"])) == {"founded_rollout": {"veil": [40.0, 40.0]}}
+
+
+def test_a_rollout_changes_the_template_of_the_same_deployment_one_replica_at_a_time() -> None:
+    old, new = (json.loads(demand.manifests()) for demand in (ROLLOUT, replace(ROLLOUT, replaces=ROLLOUT.word)))
+    assert old["spec"].pop("template") != new["spec"].pop("template")
+    assert old == new
+    assert new["spec"]["strategy"]["rollingUpdate"] == {"maxSurge": 1, "maxUnavailable": 0}
 
 
 def test_works_take_turns() -> None:
