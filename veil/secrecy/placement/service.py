@@ -446,7 +446,7 @@ class PlacementService:
         """Returns the pause before the next tick. It ends when a renewal is due, whose delay would show the last activity."""
         now = self._local.now()
         pause_s = max(self._local.settings.tick_s, min(STILL_SHARE * (now - self._active_s), STILL_TICK_S))
-        return min(pause_s, self._core.renewals.next_due_s() - now + TIMER_SLACK_S)
+        return min(pause_s, max(0.0, self._core.renewals.next_due_s() - now) + TIMER_SLACK_S)
 
     def _notify_coordination(self) -> None:
         acting = self._core.coordinator.shards.acting()
