@@ -405,13 +405,15 @@ class PlacementService:
     async def _run_ticks(self) -> None:
         """Advances the roles at every tick, and at once when something has changed."""
         backoff = Backoff(most_s=FAILED_TURN_MAX_S)
+        ticked_s = self._local.now()
         while True:
             try:
-                async with asyncio.timeout(self._pause_s()):
+                async with asyncio.timeout(self._pause_s(ticked_s)):
                     await self._woken.wait()
             except TimeoutError:
                 pass
             self._woken.clear()
+            ticked_s = self._local.now()
             moved = self._view_moved
             self._view_moved = False
             try:
@@ -442,11 +444,14 @@ class PlacementService:
         self._active_s = self._local.now()
         self._woken.set()
 
-    def _pause_s(self) -> float:
-        """Returns the pause before the next tick. It ends when a renewal is due, whose delay would show the last activity."""
+    def _pause_s(self, ticked_s: float) -> float:
+        """Returns the pause before the next tick. It ends when a renewal is due, whose delay would show the last activity.
+
+        A renewal that was due at the last tick, and that a full disk has held up, waits for the next.
+        """
         now = self._local.now()
         pause_s = max(self._local.settings.tick_s, min(STILL_SHARE * (now - self._active_s), STILL_TICK_S))
-        return min(pause_s, max(0.0, self._core.renewals.next_due_s() - now) + TIMER_SLACK_S)
+        return min(pause_s, max(0.0, self._core.renewals.next_due_s(ticked_s) - now) + TIMER_SLACK_S)
 
     def _notify_coordination(self) -> None:
         acting = self._core.coordinator.shards.acting()

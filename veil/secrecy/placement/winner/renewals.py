@@ -60,7 +60,6 @@ class RenewalSchedule:
         """Returns what the agent has to add for home nodes."""
         self._status: dict[ReplicaKey, InstanceStatus] = {}
         self._due_s: dict[ReplicaKey, float] = {}
-        self._looked_s = -math.inf
         self._bound_s: dict[ReplicaKey, float] = {}
         self._changed: set[ReplicaKey] = set()
         """The replicas whose status has changed since this node last reported it to itself."""
@@ -127,12 +126,11 @@ class RenewalSchedule:
             elif binding.bound and key in self._changed:
                 effects += self._report_to_self(binding)
         self._changed.clear()
-        self._looked_s = now
         return effects + self._repeat_ends(now)
 
-    def next_due_s(self) -> float:
-        """Returns when the first renewal after the last :meth:`due` falls due (monotonic); infinity if none will."""
-        return min((due_s for due_s in self._due_s.values() if due_s > self._looked_s), default=math.inf)
+    def next_due_s(self, after_s: float) -> float:
+        """Returns when the first renewal after ``after_s`` falls due (monotonic); infinity if none will."""
+        return min((due_s for due_s in self._due_s.values() if due_s > after_s), default=math.inf)
 
     def _report_to_self(self, binding: Binding) -> Effects:
         own = self.local.peer
