@@ -9,6 +9,7 @@ from tests.doubles.mesh.serving import unchecked
 from tests.waiting import ENOUGH_S, until
 from veil.base.identity import Identity
 from veil.base.types import PeerId
+from veil.cluster.mesh.client import LibP2PMesh
 from veil.cluster.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
 from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
 from veil.errors import DeadlineExceeded, DigestMismatch, Forbidden, LimitExceeded, MeshUnavailable, NotFound
@@ -27,6 +28,22 @@ async def test_requests_go_both_ways_and_name_their_sender(trio_of):
     b.serve("echo/1", unchecked(echo))
     assert await a.request(b.peer_id, "echo/1", b"hello") == a.peer_id[:4] + b"hello"
     assert await b.request(a.peer_id, "echo/1", b"") == b.peer_id[:4]
+
+
+async def test_held_requests_wait_and_one_protocol_passes(trio_of):
+    a, b, _ = trio_of.all
+    if not isinstance(b, LibP2PMesh):
+        pytest.skip("only a node's own mesh holds requests")
+    for protocol in ("echo/1", "self/1"):
+        b.serve(protocol, unchecked(echo))
+    b.hold_requests(but="self/1")
+    try:
+        with pytest.raises((DeadlineExceeded, MeshUnavailable)):
+            await a.request(b.peer_id, "echo/1", b"", deadline_s=0.5)
+        assert await a.request(b.peer_id, "self/1", b"") == a.peer_id[:4]
+    finally:
+        b.release_requests()
+    assert await a.request(b.peer_id, "echo/1", b"") == a.peer_id[:4]
 
 
 async def test_a_peer_can_ask_itself(trio_of):

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.host.agent.host import instance
+from tests.unit.host.agent.host import Host, instance
 from veil.base.types import Figures
 from veil.host.agent.machine.disk_use import Held, excess, requested_bytes
 from veil.host.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
@@ -62,3 +62,14 @@ def test_a_program_is_told_the_share_as_its_limit_and_a_running_one_is_not_repla
     assert [plan.containers[0].spec.env["GOMAXPROCS"] for plan in (present, released)] == ["4", "1"]
     assert [plan.template["volumes"][0]["secret"]["files"]["limit"] for plan in (present, released)] == ["4096", "64"]
     assert present.containers[0].digest == released.containers[0].digest
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize(("is_own", "limit_bytes"), [(False, 64 * MIB), (True, 0)])
+async def test_docker_has_no_group_for_guests_so_their_requests_are_limits(host: Host, is_own: bool, limit_bytes: int) -> None:
+    host.runtime.name = "docker"
+    await host.restart_agent()
+    template, resources = without_figures({"containers": [container("main", {"requests": FIGURES})]}, was_reserved_only=False)
+    host.want(replace(instance(), spec=template, resources=resources, own=is_own))
+    await host.until(host.running, 60)
+    assert host.machine.records[host.id()].spec.memory_bytes == limit_bytes
