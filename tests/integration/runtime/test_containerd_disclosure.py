@@ -5,14 +5,17 @@ import subprocess
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import psutil
 import pytest
 
 from tests.total_memory import PRINT_TOTAL
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.host.runtime.containerd.driver import ContainerdRuntime
 from veil.host.runtime.daemon import PrivateContainerd
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.cgroups import roots
 from veil.host.runtime.machine.mounts import unmount_below
 from veil.host.runtime.ports import ContainerSpec
 
@@ -60,6 +63,26 @@ async def test_memory_load_and_processors_are_its_own(
     runtime._views.renew()
     total, free, available = (await said(runtime, "head -n 3 /proc/meminfo")).split()[1::3]
     assert (total, 0 < int(free) <= int(available) < 98304) == ("98304", True)
+
+
+async def test_a_renewal_during_the_start_does_not_show_the_machines_memory(
+    runtime: ContainerdRuntime, spec: ContainerSpec, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """runc makes the cgroup first, and gives it its limits later."""
+    views, create = runtime._views, runtime._tasks.create
+    assert views is not None
+
+    async def create_after_a_renewal(*arguments: Any, **options: Any) -> int:
+        for root in roots():
+            (root / runtime._groups.group_of(spec).lstrip("/") / spec.id).mkdir(parents=True, exist_ok=True)
+        views.renew()
+        return await create(*arguments, **options)
+
+    await cancel_and_wait(runtime._renewing)
+    monkeypatch.setattr(runtime._tasks, "create", create_after_a_renewal)
+    await runtime.create(spec)
+    await runtime.start("it")
+    assert (await said(runtime, "head -n 1 /proc/meminfo")).split()[1] == "65536"
 
 
 async def test_sysinfo_is_the_kernels(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:

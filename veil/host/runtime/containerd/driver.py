@@ -634,6 +634,8 @@ class ContainerdRuntime:
                     )
         finally:
             await asyncio.to_thread(clear, self._mounts / record.id)
+        if self._views is not None:
+            self._views.note_made(record.id)
         if needs_covers(spec):
             assert self._views is not None, "only a driver with views starts a guest that was made with one"
             await asyncio.to_thread(self._views.cover, record.id, spec, pid)

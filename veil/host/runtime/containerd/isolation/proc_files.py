@@ -11,6 +11,7 @@ import re
 import struct
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -186,10 +187,11 @@ def memory_limit(roots: Sequence[Path], group: str) -> int:
     for root in roots:
         for limit_file, _ in _LIMITS:
             directory = root / group.lstrip("/")
-            while directory != root and (directory / limit_file).exists():
-                text = (directory / limit_file).read_text().strip()
-                if text.isdecimal() and int(text) < _UNLIMITED_BYTES:
-                    return int(text)
+            while directory != root:
+                with suppress(FileNotFoundError):  # a group that has just been removed still lies below the others
+                    text = (directory / limit_file).read_text().strip()
+                    if text.isdecimal() and int(text) < _UNLIMITED_BYTES:
+                        return int(text)
                 directory = directory.parent
     return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
 

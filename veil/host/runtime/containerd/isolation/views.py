@@ -71,6 +71,9 @@ class Views:
         self._lock = threading.Lock()
         self._loads: dict[str, Load] = {}
         self._resized: set[str] = set()
+        self._unborn: set[str] = set()
+        """The containers that runc is still making. Their cgroups have no limits yet, so no renewal reads them."""
+        self._renewing = threading.Lock()
         self._group_bytes: dict[str, int] = {}
         self._readers = Readers()
         self._counts: dict[Path, int] = {}
@@ -151,12 +154,17 @@ class Views:
         return {"destination": place, "type": "bind", "source": str(source), "options": list(OPTIONS)}
 
     def write_files(self, spec: Mapping[str, Any], cpu_milli: int) -> None:
-        """Writes a container's files before it is made from ``spec``, if it has any. Raises OSError, ContainerFailed."""
+        """Writes a container's files before it is made from ``spec``, if it has any. Raises OSError, ContainerFailed.
+
+        They stay as they are until :meth:`note_made`.
+        """
         sources = {mount["destination"]: Path(mount["source"]) for mount in spec["mounts"] if is_own(mount)}
         if not sources:
             return
         self._prepare()
         directory = sources[PLACES["meminfo"]].parent
+        with self._renewing:
+            self._unborn.add(directory.name)
         group = os.path.dirname(spec["linux"]["cgroupsPath"])
         for place in sources.keys() - PLACES.values():
             write(sources[place], Path(place).read_bytes())
@@ -167,6 +175,10 @@ class Views:
             write(directory / name, content)
         self._counts[directory] = count
         self._readers.watch(directory)
+
+    def note_made(self, id: str) -> None:
+        """Has the renewals follow a container whose cgroup now has its limits."""
+        self._unborn.discard(id)
 
     def cover(self, id: str, spec: Mapping[str, Any], pid: int) -> None:
         """Hides the machine from a guest's container that runc has made. Raises ContainerFailed."""
@@ -236,7 +248,9 @@ class Views:
 
     def _renew(self, id: str, directory: Path, *, also_idle: bool = False) -> None:
         try:
-            self._write_use(id, directory, also_idle=also_idle)
+            with self._renewing:
+                if id not in self._unborn:
+                    self._write_use(id, directory, also_idle=also_idle)
         except OSError as error:  # its cgroup or its files are being removed, mostly
             log.debug("%s: %s", id, error)
 
@@ -266,6 +280,7 @@ class Views:
     def forget(self, id: str) -> None:
         """Removes a container's files, if it has any."""
         self._resized.discard(id)
+        self._unborn.discard(id)
         for home in self._homes:
             shutil.rmtree(home / id, ignore_errors=True)
             self._counts.pop(home / id, None)

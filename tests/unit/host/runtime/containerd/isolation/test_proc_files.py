@@ -59,6 +59,7 @@ def test_both_versions_of_cgroups_and_the_limit_of_all(tmp_path: Path, limit: in
         found = memory_of([tmp_path / "cpu", root], "/veil/a")
         assert (found.limit, found.used) == expected
         assert (found.cached, found.idle) == (3 * MB, 2 * MB)
+        assert memory_of([root], "/veil/removed") == Memory(limit=900 * MB), "a guest can keep its file open past its end"
     assert memory_of([v1], "/other") == Memory(limit=psutil.virtual_memory().total)
 
 
