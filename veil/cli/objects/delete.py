@@ -26,7 +26,10 @@ if TYPE_CHECKING:
     Doomed = tuple[Resource, str, str, str]
     """Names an object to delete: its resource, namespace and name, and the kind as its manifest writes it."""
 
-POLL_S = 0.5
+POLL_FIRST_S = 0.02
+POLL_LAST_S = 0.5
+POLL_GROWTH = 1.2
+"""The command looks ever less often whether an object is gone, and so ends at most a fifth later than that."""
 
 
 # Many arguments: click passes one for each option.
@@ -159,6 +162,7 @@ def _await_gone(client: "BlockingClient", target: "Doomed", uid: str, deadline: 
     from veil.errors import DeadlineExceeded
 
     resource, namespace, name, _ = target
+    pause_s = POLL_FIRST_S
     while True:
         live = client.find(resource, name, namespace)
         remaining = [name] if live and live["metadata"].get("uid", uid) == uid else []
@@ -174,4 +178,5 @@ def _await_gone(client: "BlockingClient", target: "Doomed", uid: str, deadline: 
                 f"still there: {', '.join(remaining)}",
                 hint=f"the deletion continues: check with {command}, or wait longer with --timeout",
             )
-        time.sleep(POLL_S)
+        time.sleep(pause_s)
+        pause_s = min(pause_s * POLL_GROWTH, POLL_LAST_S)

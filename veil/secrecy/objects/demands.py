@@ -118,17 +118,31 @@ class Demands:
         except (Refused, Unavailable) as error:
             log.info("the demand of the refused object %s stays on the chain: %s", envelope.object_id.hex(), error.message)
 
-    async def remove(self, workload_id: ObjectId) -> None:
-        """Removes the demands of a deleted workload. A demand that cannot be removed is logged, and stays unused."""
-        for epoch in self._projection.epochs():
-            row_id = demand_id(workload_id, epoch.epoch)
-            row = self._projection.object(DEMAND, row_id)
-            if row is None:
-                continue
-            try:
-                await self._objects.delete_object(DEMAND, row_id, row.generation)
-            except (Refused, Unavailable) as error:
-                log.warning("the demand of %s stays on the chain: %s", workload_id.hex(), error.message)
+    async def delete_with(self, workload: ObjectRow, generation: Generation) -> None:
+        """Deletes a workload and its demands. Raises only if the workload's own deletion fails.
+
+        They are sent together, and so share a block. If the workload stays, :meth:`complete` makes its demands again. Only the
+        demands of an unshared workload record that a committee has got its shares, so those wait until it is deleted.
+        """
+        envelope = envelope_of(workload)
+        must_wait = envelope is None or (envelope.unshared and self._access.was_shared(envelope))
+        sent = [] if must_wait else self._rows_of(workload.object_id)
+        deletion = self._objects.delete_object(WORKLOAD, workload.object_id, generation)
+        for outcome in await asyncio.gather(deletion, *map(self._try_delete, sent), return_exceptions=True):
+            if outcome is not None:
+                raise outcome
+        await asyncio.gather(*(self._try_delete(row) for row in self._rows_of(workload.object_id) if row not in sent))
+
+    def _rows_of(self, workload_id: ObjectId) -> list[ObjectRow]:
+        rows = (self._projection.object(DEMAND, demand_id(workload_id, epoch.epoch)) for epoch in self._projection.epochs())
+        return [row for row in rows if row is not None]
+
+    async def _try_delete(self, row: ObjectRow) -> None:
+        """Deletes a demand. After a failure, :meth:`sweep` deletes it."""
+        try:
+            await self._objects.delete_object(DEMAND, row.object_id, row.generation)
+        except (Refused, Unavailable) as error:
+            log.warning("the demand %s stays on the chain for now: %s", row.object_id.hex(), error.message)
 
     async def sweep(self) -> int:
         """Removes demands whose object is not there, and returns how many.

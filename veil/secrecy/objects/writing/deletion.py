@@ -56,9 +56,10 @@ class ObjectDeletion:
         self.announcing.announce_write(row_id)
         generation = await self._give_finalizer(row, subject, namespace, name) if waits else row.generation
         with names_in_errors(namespace, name, row.object_id), while_sending(subject, "deleted"):
-            await self.objects.delete_object(kind, row_id, generation)
-        if obj["kind"] == "Workload":
-            await self.demands.remove(row_id)
+            if obj["kind"] == "Workload":
+                await self.demands.delete_with(row, generation)
+            else:
+                await self.objects.delete_object(kind, row_id, generation)
         await self.read_back.wait(
             f"{subject} is deleted on the chain", lambda: is_past(self.projection, kind, row_id, generation)
         )
