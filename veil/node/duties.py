@@ -218,7 +218,7 @@ class Duties:
         if caught_up:
             placement.end_outlived()
             placement.end_unlisted()
-        bindings = placement.bindings()
+        bindings = placement.bindings_for_agent()
         repeats = placement.settle_repeats()
         desired = desired_instances(
             [binding for binding in bindings if binding.key not in repeats],

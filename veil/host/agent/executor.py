@@ -144,11 +144,11 @@ class Executor:
         """Prepares an Instance whose place is only reserved, without starting it. A failed step waits until the Instance may run.
 
         Its images are fetched: a reservation rarely falls through, and on a chain that takes minutes to be final the download is
-        over by then. Its network is not made, because its neighbours would see it, and its ports would be taken.
+        over by then. Its network and containers are made too, unless :func:`_is_made_when_bound`.
         """
         actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         decision = before_start(plan, actual, self._clock.now_s())
-        if plan.network is not None or plan.containers[0].spec.processes_of:
+        if _is_made_when_bound(plan):
             for planned in plan.everything:
                 self._images.ensure(self._image_request(key, plan, planned), key)
             decision = Decision(actions=tuple(action for action in decision.actions if action.verb is Verb.REMOVE))
@@ -438,3 +438,14 @@ class Executor:
     def remember(self, key: ReplicaKey, container: str, history: History) -> None:
         """Writes a container's history to the journal. Raises StorageUnavailable."""
         self._restarts.put(key.text, container, RestartRow(history.count, history.last_s, history.backoff_s, history.end))
+
+
+def _is_made_when_bound(plan: InstancePlan) -> bool:
+    """True if a reserved Instance has to wait with its network and containers.
+
+    A guest would get a network before any member has agreed to it. Another Instance may still hold the ports or the claims.
+    """
+    if plan.containers[0].spec.processes_of:
+        return True
+    has_claims = any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes)
+    return plan.network is not None and (not plan.own or has_claims or bool(plan.network.ports or plan.datasets))

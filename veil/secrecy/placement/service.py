@@ -238,6 +238,10 @@ class PlacementService:
         """Returns what this node has promised (reserved), is to run (bound) and is to stop (superseded)."""
         return self._core.holdings.bindings()
 
+    def bindings_for_agent(self) -> list[Binding]:
+        """Returns :meth:`bindings`. On a home node the reserved ones have their templates before the keys have come."""
+        return self._core.holdings.with_previews()
+
     def permit(self, key: ReplicaKey) -> Permit:
         """Returns what may be done here with a replica that is bound.
 

@@ -72,13 +72,37 @@ async def test_what_ran_for_another_binding_ends(host: Any) -> None:
     assert host.count("start") == 1
 
 
-async def test_a_network_is_made_only_for_what_is_bound(host: Any) -> None:
-    host.want(reserved(host, network="bridge"))
+def listening(host: Any, *, own: bool, **port: int) -> DesiredInstance:
+    container = {"name": "main", "image": "app:1", "command": ["serve"], "ports": [{"containerPort": 80, **port}]}
+    return replace(reserved(host, network="bridge", containers=[container]), own=own)
+
+
+@pytest.mark.parametrize(("own", "port"), [(False, {}), (True, {"hostPort": 8080})], ids=["a guest", "a host port"])
+async def test_a_network_is_made_only_for_what_is_bound(host: Any, own: bool, port: dict[str, int]) -> None:
+    wanted = listening(host, own=own, **port)
+    host.want(wanted)
     await host.until(lambda: host.count("pull") == 1)
     await asyncio.sleep(60)
-    assert (host.bridge.attached, states(host)) == ({}, {})
-    host.want(host.instance(network="bridge"))
+    assert (host.links.attached, states(host)) == ({}, {})
+    host.want(replace(wanted, reserved=False))
     await host.until(lambda: host.running() == {host.id()})
+
+
+@pytest.mark.parametrize("is_bound", [True, False])
+async def test_the_owner_s_network_and_container_are_made_ahead(host: Any, is_bound: bool) -> None:
+    wanted = listening(host, own=True)
+    host.want(wanted)
+    await host.until(lambda: states(host) == {host.id(): ContainerState.CREATED})
+    await asyncio.sleep(60)
+    assert (len(host.links.attached), host.count("start"), host.heard) == (1, 0, [])
+    if is_bound:
+        host.want(replace(wanted, reserved=False))
+        await host.until(lambda: host.running() == {host.id()})
+        assert host.count("create") == 1
+    else:
+        host.want()
+        await host.until(lambda: host.gone == [host.key()])
+        assert (host.links.attached, states(host)) == ({}, {})
 
 
 async def test_what_could_not_be_made_ready_holds_nothing_up(host: Any) -> None:

@@ -48,7 +48,7 @@ from veil.secrecy.placement.winner.announcements import Announcements
 from veil.secrecy.placement.winner.dismissals import Dismissals
 from veil.secrecy.placement.winner.endorsements import add_signature, claim_of
 from veil.secrecy.placement.winner.fencing import START_LEASES, ChainFreshness, Permit, Tenure, has_once, is_fenced
-from veil.secrecy.placement.winner.opening import may_give, open_with
+from veil.secrecy.placement.winner.opening import may_give, open_as_home, open_with
 from veil.secrecy.placement.winner.renewals import RenewalSchedule, bound_of
 
 log = logging.getLogger(__name__)
@@ -78,6 +78,8 @@ class _Progress:
     content: Digest | None = None
     sealed: SealedPart | None = None
     shares: dict[int, bytes] = field(default_factory=dict)
+    preview: bytes = field(default=b"", repr=False)
+    """The sealed template, if this node can open it as a home node. It counts for no step of the binding."""
     seen_s: float = 0.0
     """When the log was last seen to have the leaf (monotonic)."""
     sole_s: float | None = None
@@ -152,6 +154,13 @@ class Holdings:
     def bindings(self) -> list[Binding]:
         """Returns all bindings: reserved, bound (run them) and superseded (stop them, then :meth:`release`)."""
         return list(self._held.values())
+
+    def with_previews(self) -> list[Binding]:
+        """Returns :meth:`bindings` for the agent, which prepares a reserved replica as soon as it has the template."""
+        return [
+            replace(binding, template=binding.template or self._progress[key].preview) if binding.state == "reserved" else binding
+            for key, binding in self._held.items()
+        ]
 
     def get(self, key: ReplicaKey) -> Binding | None:
         return self._held.get(key)
@@ -696,6 +705,9 @@ class Holdings:
         except WireInvalid:
             log.warning("a sealed template is malformed")
             return
+        if not progress.preview:
+            progress.preview = open_as_home(self.local, progress.sealed, ObjectId(key.object_id))
+            self.changed()
         self._open_template(key)
 
     def _open_template(self, key: ReplicaKey) -> None:
@@ -704,3 +716,4 @@ class Holdings:
         if unsealed is not None and not self._held[key].template:
             self._put(key, replace(self._held[key], template=unsealed[0]))
             progress.shares.clear()
+            progress.preview = b""

@@ -12,11 +12,11 @@ from itertools import combinations, islice
 from typing import Literal
 
 from veil.base.types import Digest, ObjectId, PeerId, Secret
-from veil.errors import LimitExceeded, Untrusted
+from veil.errors import Forbidden, LimitExceeded, Untrusted
 from veil.model.wire.codec import decode, sha256
 from veil.model.wire.objects import Demand, Resources, SealedPart
 from veil.model.wire.placement.rounds import ContentKeyShare, Open
-from veil.model.wire.sealed import open_part
+from veil.model.wire.sealed import home_key, open_part
 from veil.secrecy.fhe.sharing import join_secret
 from veil.secrecy.objects.padded import matches_resources
 from veil.secrecy.objects.sealing import demand_of
@@ -85,6 +85,14 @@ def open_with(
             return open_part(part, key), key
     log.warning("a sealed part does not open with the shares of the members %s", sorted(shares))
     return None
+
+
+def open_as_home(local: Local, part: SealedPart, object_id: ObjectId) -> bytes:
+    """Returns the workload's template if this node is one of its home nodes, and it was sealed to this node; else nothing."""
+    if local.peer in local.view.homes(object_id) and (part.piece, part.object_id) == ("template", object_id):
+        with suppress(Forbidden, Untrusted):
+            return open_part(part, home_key(part, local.identity, local.view.life(object_id)))
+    return b""
 
 
 def _choices(holders: Sequence[int], size: int) -> Iterator[tuple[int, ...]]:
