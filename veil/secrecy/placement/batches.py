@@ -22,8 +22,8 @@ class BatchPace:
     items_max: int
     patience_s: float
     """How long the next batch waits for the last one to be sent. A peer that does not answer delays nothing for longer."""
-    gather_s: float = 0.0
-    """How long each batch waits for more items."""
+    apart_s: float = 0.0
+    """How long the next batch waits at least."""
 
 
 class Batches(Generic[Destination, Item]):
@@ -46,9 +46,9 @@ class Batches(Generic[Destination, Item]):
     async def _drain(self, destination: Destination) -> None:
         size = self._pace.items_max
         while self._waiting[destination]:
-            await asyncio.sleep(self._pace.gather_s)
+            await asyncio.sleep(0)  # the items of this turn of the event loop go together
             items = self._waiting[destination]
             self._waiting[destination] = []
             sending = [self._spawn(self._send(destination, items[begin : begin + size])) for begin in range(0, len(items), size)]
-            await asyncio.wait(sending, timeout=self._pace.patience_s)
+            await asyncio.gather(asyncio.wait(sending, timeout=self._pace.patience_s), asyncio.sleep(self._pace.apart_s))
         del self._waiting[destination]

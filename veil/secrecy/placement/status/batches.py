@@ -23,8 +23,8 @@ from veil.secrecy.placement.status.signed_renewals import SignedRenewals
 
 log = logging.getLogger(__name__)
 
-PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
-"""How records are batched. A starting replica changes its status several times within ``gather_s``; only the last is sent."""
+PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, apart_s=0.1)
+"""How records are batched. Of the changes that a replica's status has within ``apart_s``, only the last is sent."""
 
 ACKS_MIN_BYTES = 384
 """The least size to which an answer is padded: it holds the usual answers to the largest batch.

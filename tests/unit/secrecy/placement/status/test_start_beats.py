@@ -115,7 +115,7 @@ def test_the_beats_end():
 def test_each_period_divides_the_next_and_a_small_member_has_none():
     periods_s = [*(period_s for _, period_s in LAN.start_beats), LAN.renew_s]
     assert all(longer_s % period_s == 0 for period_s, longer_s in pairwise(periods_s))
-    assert periods_s[0] >= PACE.gather_s + PACE.patience_s, "or two beats would share a batch"
+    assert periods_s[0] >= max(PACE.apart_s, PACE.patience_s), "or two beats would share a batch"
     assert for_small_member(LAN).start_beats == ()
 
 
