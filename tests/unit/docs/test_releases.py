@@ -11,7 +11,7 @@ from tests.unit.docs.pages import DOCS, PAGES, ROOT
 from veil import __version__
 
 COMPATIBILITY = DOCS / "reference" / "compatibility.md"
-UPGRADE = DOCS / "how-to" / "upgrade.md"
+UPGRADES = [DOCS / "how-to" / "upgrade.md", DOCS / "reference" / "older-releases.md"]
 FROM_THE_CODE = [*DOCS.glob("reference/kinds/*.md"), DOCS / "reference/reasons.md", DOCS / "reference/client.md"]
 """These say which least version a field or a reason needs."""
 RELEASES = re.findall(r"^\| ([\d.]+) \|", COMPATIBILITY.read_text().split("## Releases")[1].split("\n## ")[0], re.M)
@@ -32,12 +32,12 @@ def test_the_table_of_releases_ends_with_todays() -> None:
 def test_a_release_begins_with_a_summary_and_the_way_to_its_steps(release: str) -> None:
     summary = (ROOT / "CHANGELOG.md").read_text().split(f"\n## {release} ")[1].split("\n\n")[1]
     assert summary[0].isalpha()
-    assert "(docs/how-to/upgrade.md" in summary
-    assert f"to {release}" in UPGRADE.read_text().lower()
+    assert any(f"({page.relative_to(ROOT)}" in summary for page in UPGRADES)
+    assert any(f"to {release}" in page.read_text().lower() for page in UPGRADES)
 
 
 def test_no_other_page_names_a_release() -> None:
-    others = set(PAGES) - {COMPATIBILITY, UPGRADE, ROOT / "CHANGELOG.md", *FROM_THE_CODE}
+    others = set(PAGES) - {COMPATIBILITY, *UPGRADES, ROOT / "CHANGELOG.md", *FROM_THE_CODE}
     found = {str(page.relative_to(ROOT)): releases for page in others if (releases := named(page.read_text()))}
     assert not found, "move what still holds to docs/reference/compatibility.md"
 
