@@ -74,13 +74,12 @@ def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple
     """
     if _written_metadata(new) == _written_metadata(live):
         return ()
-    (errors, warnings) = _judged(new, form)
-    (known_errors, known_warnings) = _judged(live, form)
+    errors, warnings = _judged(new, form)
+    known_errors, known_warnings = _judged(live, form)
     if errors := [error for error in errors if error not in known_errors]:
         raise ManifestInvalid(errors)
-    return tuple(text for text in warnings if text not in known_warnings) + _check_unhonoured(
-        new, live, form.written_at if form else as_is
-    )
+    new_warnings = tuple(text for text in warnings if text not in known_warnings)
+    return new_warnings + _check_unhonoured(new, live, form.written_at if form else as_is)
 
 
 def _written_metadata(obj: Obj) -> Obj:
@@ -96,15 +95,23 @@ def with_annotated_fields(new: Obj, live: Obj | None) -> Obj:
     if new["kind"] != ingresses.KIND or not isinstance(new.get("spec"), dict):
         return new
     live = live or {"metadata": {}}
-    before, after = (ingresses.ours({"metadata": obj["metadata"], "spec": {}})["spec"] for obj in (live, new))
-    spec = {
-        name: value for name, value in new["spec"].items() if name in after or before.get(name) != value or name not in before
-    }
-    written = {name for name, value in spec.items() if value != (live.get("spec") or {}).get(name)}
-    return {
-        **new,
-        "spec": spec | {name: value for name, value in after.items() if before.get(name) != value and name not in written},
-    }
+    stored_spec = live.get("spec") or {}
+    annotated_before = _annotated_fields(live)
+    annotated_now = _annotated_fields(new)
+    spec = dict(new["spec"])
+    for name, value in annotated_before.items():
+        if name not in annotated_now and spec.get(name) == value:  # its annotation was removed
+            spec.pop(name, None)
+    for name, value in annotated_now.items():
+        is_field_written = name in spec and spec[name] != stored_spec.get(name)
+        if value != annotated_before.get(name) and not is_field_written:
+            spec[name] = value
+    return {**new, "spec": spec}
+
+
+def _annotated_fields(ingress: Obj) -> Obj:
+    """Returns the fields of our form that an Ingress's annotations stand for."""
+    return dict(ingresses.ours({"metadata": ingress["metadata"], "spec": {}})["spec"])
 
 
 def check_crowding(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:
@@ -163,7 +170,11 @@ def as_stored(new: Obj, admitted: Admitted, live: Obj | None) -> tuple[Obj, Admi
 
     Where the figures cannot be compared with their author's, it also returns a warning.
     """
-    if live is None or (same := with_stored_resources(labelled := with_stored_metadata(new, live), live)) is new:
+    if live is None:
+        return new, admitted, ()
+    labelled = with_stored_metadata(new, live)
+    same = with_stored_resources(labelled, live)
+    if same is new:
         return new, admitted, ()
     is_lost = is_reserved_only(live) and in_annotation(labelled)["spec"] != same["spec"]
     return same, Admitted.of(same), (_RESERVED_ONLY,) if is_lost else ()
@@ -235,7 +246,7 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
     warnings = []
 
     def drops(path: Path, is_known: bool) -> bool:
-        if is_known and not ("template" in path and POD_RULES not in path and once_field(path) and not is_once(located.value)):
+        if is_known and not _needs_single_run(path, located.value):
             return False
         fate = fate_of(located, path)
         where = path_text(located.written_at(path))
@@ -248,6 +259,11 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
         return True
 
     return _prune(located.value, schema(located.value["kind"]), (), drops), tuple(warnings)
+
+
+def _needs_single_run(path: Path, obj: Obj) -> bool:
+    """True for a field of the template that only a Pod that runs at most once honours, in an object that has no such Pod."""
+    return "template" in path and POD_RULES not in path and bool(once_field(path)) and not is_once(obj)
 
 
 def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path, bool], bool]) -> Any:

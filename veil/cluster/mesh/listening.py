@@ -44,9 +44,9 @@ class ListenPorts:
 
     def forget(self) -> bool:
         """Forgets the remembered multiaddrs. Returns False if there were none."""
-        wished = bool(self.wanted)
+        had_some = bool(self.wanted)
         self.wanted = ()
-        return wished
+        return had_some
 
     def _read(self) -> tuple[str, ...]:
         try:

@@ -18,7 +18,7 @@ TAGS_MAX = 256
 
 
 class DatasetImages:
-    """Answers for one node's runtime."""
+    """Looks up the images of one node's runtime, and remembers the digests of their tags."""
 
     def __init__(self, runtime: Runtime, verifier: SignatureVerifier) -> None:
         self._runtime = runtime

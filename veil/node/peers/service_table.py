@@ -84,18 +84,20 @@ class ServiceTable:
         self._with_entrance = set(entrances)
 
     def _share_ranks(self) -> None:
-        due = (self._by_name[name] for name in self._due if name in self._by_name)
-        ranked = {
-            service.name for service in due if any(ranks_of(self._spec_of(workload.name)) for workload in service.workloads)
-        }
-        if ranked or not self._ranked.isdisjoint(self._due):
-            ranked |= self._ranked - self._due
-            ranks = early_names(
-                ((name, workload.name) for name in sorted(ranked) for workload in self._by_name[name].workloads), self._spec_of
-            )
-            self._due.update(name for (name, _), _ in ranks.items() ^ self._ranks.items())
-            self._ranked = ranked
-            self._ranks = ranks
+        """Divides the limit of early names again if a due name has such names, or had them. Those that change become due."""
+        ranked_now = set(filter(self._has_ranks, self._due))
+        if not ranked_now and self._ranked.isdisjoint(self._due):
+            return
+        self._ranked = (self._ranked - self._due) | ranked_now
+        backends = ((name, workload.name) for name in sorted(self._ranked) for workload in self._by_name[name].workloads)
+        ranks = early_names(backends, self._spec_of)
+        for (name, _workload), _count in ranks.items() ^ self._ranks.items():
+            self._due.add(name)
+        self._ranks = ranks
+
+    def _has_ranks(self, name: str) -> bool:
+        workloads = self._by_name[name].workloads if name in self._by_name else ()
+        return any(ranks_of(self._spec_of(workload.name)) for workload in workloads)
 
     def _put(self, name: str, service: Service | None) -> None:
         self.peers.update(_peers_of(service))
@@ -120,15 +122,17 @@ class ServiceTable:
                     udp_targets=workload.udp_targets,
                     ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in workload.ready),
                     ranks=self._ranks.get((service.name, workload.name), 0),
-                    is_headless=workload.is_headless
-                    if isinstance(workload, AliasedWorkload)
-                    else isinstance(workload, HeadlessWorkload),
+                    is_headless=_is_headless(workload),
                     hostname=workload.hostname if isinstance(workload, HeadlessWorkload | AliasedWorkload) else None,
                     hidden_name=workload.called if isinstance(workload, AliasedWorkload) else "",
                 )
                 for workload in service.workloads
             ),
         )
+
+
+def _is_headless(workload: object) -> bool:
+    return workload.is_headless if isinstance(workload, AliasedWorkload) else isinstance(workload, HeadlessWorkload)
 
 
 def _peers_of(service: Service | None) -> list[PeerId]:

@@ -109,7 +109,7 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
     try:
         problems.raise_if_any()
     except ManifestInvalid as invalid:
-        kind = RenderFailed if scope.in_sync and (rendered.fresh_s is not None or programs.may_do_better) else ManifestInvalid
+        kind = RenderFailed if scope.in_sync and (rendered.fresh_s is not None or programs.is_machines_fault) else ManifestInvalid
         errors = [remark_without(error, sops.secrets) for error in invalid.errors]
         raise kind(errors, hint=without_secrets(invalid.hint, sops.secrets)) from None
     warnings = [*(FieldError("", text, scope.path) for text in servers.warnings), *inputs.warnings]

@@ -45,7 +45,7 @@ class RenderPrograms:
     search_path: str | None = None
     deadline_s: float = 30.0
     memory_bytes: int = 512 << 20
-    may_do_better: bool = False
+    is_machines_fault: bool = False
     """True once a program was missing, did not start or was too slow, which says nothing about the commit."""
     has_namespaces: bool = True
     """False once the jail could not be made."""
@@ -66,13 +66,14 @@ class RenderPrograms:
             try:
                 printed = self._run([name, *pinned.asks_version], {}, ())
             except InvalidInput as error:
-                self.may_do_better = True
+                self.is_machines_fault = True
                 raise InvalidInput(error.message, hint=error.hint or how_to_install(name)) from None
             numbers = re.search(rb"(\d+)\.(\d+)\.(\d+)", printed)
             self._versions[name] = tuple(map(int, numbers.groups())) if numbers else ()
-        version, least = (".".join(map(str, parts)) for parts in (self._versions[name], pinned.least))
+        version = ".".join(map(str, self._versions[name]))
+        least = ".".join(map(str, pinned.least))
         if self._versions[name] < pinned.least:
-            self.may_do_better = True
+            self.is_machines_fault = True
             raise InvalidInput(
                 f"needs {name} {least} or later, and has {version or 'an unknown version'}", hint=how_to_install(name)
             )
@@ -82,7 +83,7 @@ class RenderPrograms:
         """Returns where a program is. Raises InvalidInput."""
         if path := self._path_of(name):
             return os.path.realpath(path)
-        self.may_do_better = True
+        self.is_machines_fault = True
         raise InvalidInput(f"needs the program {name}, which is not installed", hint=how_to_install(name))
 
     def run(self, command: Sequence[str], files: Mapping[str, bytes], *, calls: Sequence[str] = ()) -> bytes:
@@ -132,11 +133,11 @@ class RenderPrograms:
         try:
             return tempfile.TemporaryDirectory(prefix=_PREFIX, dir=_MEMORY)
         except OSError as error:
-            self.may_do_better = True
+            self.is_machines_fault = True
             raise InvalidInput(f"{_MEMORY}: {error.strerror}", hint="mount a tmpfs there, or allow user namespaces") from None
 
     def _plan(self, command: Sequence[str], files: Mapping[str, bytes], calls: Sequence[str], top: str) -> dict[str, Any]:
-        """``top`` is the path under which the program sees its root."""
+        """Returns what the jail is to set up and run. ``top`` is the path under which the program sees its root."""
         name = command[0]
         places = {"PATH": f"{top}/bin", "HOME": top + WORK, "TMPDIR": os.path.join(top or "/", "tmp")}
         return {
@@ -170,7 +171,7 @@ class RenderPrograms:
                     ours.sendall(json.dumps(plan).encode() + b"\n")
                 return process.wait(self.deadline_s)
             except subprocess.TimeoutExpired:
-                self.may_do_better = True
+                self.is_machines_fault = True
                 raise LimitExceeded(f"{name} did not finish in {self.deadline_s:g} s: give it less to do") from None
             finally:
                 if not self.has_namespaces:
@@ -181,7 +182,7 @@ class RenderPrograms:
 
     def _failure(self, name: str, code: int, error_text: str) -> InvalidInput:
         if code == jail.EXIT_UNCONFINED:
-            self.may_do_better = True
+            self.is_machines_fault = True
             hint = (
                 f"Veil needs root, user namespaces or Landlock, and {name} itself in the PATH, no script or snap that starts it"
             )

@@ -141,9 +141,8 @@ class Links:
             inner = _index(ask(inside, _get_link_request(INTERFACE)))
             ask(machine, _up(outer), _address(outer, self._gateway), _route(outer, IPv4Network(address), _SCOPE_HOST))
             ask(inside, *self._inner_end(inner, address, subnet), _get_link_request(INTERFACE))
-            ask(
-                machine, _get_link_request(name)
-            )  # the end that was up first drops packets until the kernel has looked at it again
+            # The end that was up first drops packets until the kernel has looked at it again.
+            ask(machine, _get_link_request(name))
         return address, subnet
 
     def _inner_end(self, index: int, address: IPv4Address, subnet: IPv4Network) -> list[NetlinkMessage]:
