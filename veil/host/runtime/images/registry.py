@@ -63,7 +63,7 @@ _NO_LAST = (400, 404, 405)
 _ACCEPT = {"Accept": ", ".join((*MANIFEST_TYPES, *INDEX_TYPES))}
 _DIGEST_HEADER = "Docker-Content-Digest"
 _SCHEME = re.compile(r"(?:^|,)\s*(\w+)\s+(?=\w+=)")
-_FIELD = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s",]+))')
+_FIELD = re.compile(r'\b(\w+)=(?:"([^"]*)"|([^\s",]+))')
 _NEXT_LINK = re.compile(r'<([^<>]*)>[^<]*;\s*rel\s*=\s*"?next\b', re.IGNORECASE)
 
 T = TypeVar("T")
@@ -295,7 +295,7 @@ class RegistrySource:
         renewed = False
         for _ in range(MAX_REDIRECTS + 2):
             async with self._request(method, url, headers) as response:
-                if response.status == 401 and not renewed:
+                if response.status == 401 and not renewed and self._is_registry(url):
                     renewed = True  # a token may have ended since the last request
                     await self._authenticate(response.headers.getall("WWW-Authenticate", []))
                 elif response.status in (301, 302, 303, 307, 308):
@@ -313,16 +313,19 @@ class RegistrySource:
         raise self._unavailable(f"over {MAX_REDIRECTS} redirects")
 
     def _request(self, method: str, url: str, headers: Mapping[str, str]) -> AbstractAsyncContextManager[ServerAnswer]:
-        is_registry = urlsplit(url).netloc == urlsplit(self._endpoint).netloc
-        token = {"Authorization": self._authorization} if self._authorization and is_registry else {}
+        token = {"Authorization": self._authorization} if self._authorization and self._is_registry(url) else {}
         return self._requests.request(method, url, headers={**headers, **token})
+
+    def _is_registry(self, url: str) -> bool:
+        """False for a server that the registry redirects to. That gets no token, and cannot ask for the login."""
+        return urlsplit(url).netloc == urlsplit(self._endpoint).netloc
 
     def _redirected(self, url: str, location: str) -> str:
         try:
             parts = urlsplit(target := urljoin(url, location))
         except ValueError as error:
             raise self._unavailable("redirected to what is not a URL") from error
-        is_near = is_loopback(parts.netloc) or parts.netloc == urlsplit(self._endpoint).netloc
+        is_near = is_loopback(parts.netloc) or self._is_registry(target)
         if parts.scheme != "https" and not (parts.scheme == "http" and url.startswith("http:") and is_near):
             raise self._unavailable(f"redirected to {parts.scheme}://{parts.netloc}, which is not safe")
         return target

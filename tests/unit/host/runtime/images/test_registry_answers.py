@@ -12,7 +12,7 @@ from veil.host.runtime.images.known_manifests import MANIFEST_MAX_BYTES, MANIFES
 from veil.host.runtime.images.oci import MAX_MANIFEST_BYTES, Descriptor, resolve, sha256
 from veil.host.runtime.images.reference import parse_reference
 from veil.host.runtime.images.registries import Registries
-from veil.host.runtime.images.registry import ANSWER_MAX_BYTES, RegistrySource
+from veil.host.runtime.images.registry import ANSWER_MAX_BYTES, RegistrySource, _challenges
 from veil.host.signatures.stored import signatures_of
 
 TOKEN = b'{"token": null, "access_token": "t"}'
@@ -76,6 +76,26 @@ async def test_a_redirect_to_what_is_no_server(registry: ManifestRegistry, locat
     registry.instead = lambda request: web.Response(status=307, headers=headers)
     with pytest.raises(ImageUnavailable, match=r"not a URL|neither a host name"):
         await latest(registry)
+
+
+async def test_a_server_that_the_registry_redirects_to_cannot_ask_for_the_login(registry: ManifestRegistry) -> None:
+    async with manifest_registry() as other:
+        digest = other.push("latest")
+        want_token(other, TOKEN)
+        assert await latest(other) == digest
+        registry.instead = lambda request: web.Response(status=307, headers={"Location": f"http://{other.address}{request.path}"})
+        asked: list[str] = []
+        answer = other.instead
+        other.instead = lambda request: asked.append(request.path) or answer(request)
+        with pytest.raises(ImageUnavailable):
+            await latest(registry)
+        assert asked
+        assert "/token" not in asked
+
+
+def test_a_long_challenge_is_read_in_one_pass() -> None:
+    """A pattern that starts again at each letter would need hours."""
+    assert _challenges(["Bearer a=b " + "x" * 2_000_000]) == {"bearer": {"a": "b"}}
 
 
 async def test_a_tag_is_fetched_again_only_when_it_has_moved(registry: ManifestRegistry) -> None:
