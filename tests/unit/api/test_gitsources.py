@@ -51,6 +51,28 @@ async def test_what_was_shown_can_be_applied_again(served: FakeNode) -> None:
             await people.apply(GITSOURCES, a_gitsource("other", credentials={"token": "***"}), manager="veil")
 
 
+@pytest.mark.parametrize("how", ["patch", "update", "apply", "apply with masks"])
+async def test_a_stored_login_does_not_follow_the_url_to_another_server(served: FakeNode, how: str) -> None:
+    async def move(url: str) -> None:
+        if how == "patch":
+            await people.patch(GITSOURCES, "shop", {"spec": {"url": url}}, "default")
+        elif how == "update":
+            shown = await people.get(GITSOURCES, "shop", "default")
+            await people.update(GITSOURCES, shown | {"spec": shown["spec"] | {"url": url}})
+        else:
+            masks = {"credentials": dict.fromkeys(CREDENTIALS, "***")} if how == "apply with masks" else {}
+            await people.apply(GITSOURCES, a_gitsource(url=url, **masks), manager="editor", force=True)
+
+    async with served.client() as people:
+        await people.apply(GITSOURCES, a_gitsource(url="https://git.test/a.git", credentials=CREDENTIALS), manager="veil")
+        await move("https://git.test/b.git")
+        for url in ("https://other.test/b.git", "https://git.test:8443/b.git"):
+            with pytest.raises(InvalidInput, match="not sent to another server"):
+                await move(url)
+        moved = a_gitsource(url="https://other.test/b.git", credentials=CREDENTIALS)
+        assert (await people.apply(GITSOURCES, moved, manager="veil", force=True))["spec"]["url"] == moved["spec"]["url"]
+
+
 async def test_the_controller_writes_the_status_and_only_what_was_applied_is_anchored(served: FakeNode) -> None:
     async with served.client() as people, served.client(controllers=True) as controllers:
         await people.create(GITSOURCES, a_gitsource(), "default")

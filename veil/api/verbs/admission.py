@@ -20,7 +20,7 @@ from veil.model.manifest.finalizers.by_kind import SPEC_FINALIZERS
 from veil.model.manifest.kubernetes.pod_rules import check_pod_rules, with_pod_rules
 from veil.model.manifest.network.node_ports import with_node_ports
 from veil.model.manifest.records import record_of
-from veil.model.manifest.validation.credentials import unmasked
+from veil.model.manifest.validation.credentials import refuse_moved_login, unmasked
 from veil.model.manifest.validation.editors import is_marked
 from veil.model.manifest.values.confidential import is_undecided, public_warnings, with_confidential
 from veil.model.wire.compatibility import POD_RULES
@@ -92,6 +92,7 @@ def _needs_chain(write: Write, new: Obj) -> bool:
 
 def _with_kept_fields(new: Obj, live: Obj | None) -> Obj:
     """Returns ``new`` with the credentials behind its masks, the fields that its annotations hold, and the node's annotations."""
+    refuse_moved_login(new, new, live)
     new = with_annotated_fields(unmasked(new, live), live)
     return {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
 

@@ -22,7 +22,7 @@ from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import Forbidden, InvalidInput
 from veil.model.kube_rules import patches
 from veil.model.kube_rules.strategic import strategic as strategic_merge
-from veil.model.manifest.validation.credentials import unmasked
+from veil.model.manifest.validation.credentials import refuse_moved_login, unmasked
 from veil.model.manifest.values.confidential import as_undecided, is_undecided
 
 STRATEGIC = "application/strategic-merge-patch+json"
@@ -67,10 +67,12 @@ async def _apply(context: WriteContext, caller: Caller, target: RequestTarget, c
     if live is not None and not is_shown(kind, live):
         names.require_free(store, kind, target.namespace, target.name)
     names.require_kind(live, options)  # before another manager's fields are reported as conflicts
+    with_masks = applied
     applied = unmasked(applied, live)
     new = apply_fields(
         live, applied, manager=options.manager, force=options.force, now=context.now(), own_managers=context.managers
     )
+    refuse_moved_login(with_masks, new, live)
     if is_undecided(applied):
         new = as_undecided(new)  # it gets the stored value again, and the warning
     if live is None:

@@ -5,6 +5,7 @@ from typing import Any
 
 from veil.base.types import Obj
 from veil.errors import InvalidInput
+from veil.model.kube_rules.selectors import dig
 from veil.model.manifest.validation.explain import MASK
 
 
@@ -48,6 +49,26 @@ def unmasked(obj: Obj, live: Obj | None) -> Obj:
     whole: Obj = deepcopy(obj)
     whole["spec"]["credentials"] |= {name: stored[name] for name in hidden}
     return whole
+
+
+def refuse_moved_login(written: Obj, new: Obj, live: Obj | None) -> None:
+    """Raises InvalidInput if ``new`` would send a stored password or token to another server.
+
+    The server could be the writer's own. ``written`` is what the client has sent, with its masks.
+    """
+    if not _credentials_of(live or {}) or _server_of(new) == _server_of(live or {}):
+        return
+    for name in ("password", "token"):
+        if name in _credentials_of(new) and _credentials_of(written).get(name, MASK) == MASK:
+            raise InvalidInput(
+                f"spec.credentials.{name}: the stored value is not sent to another server",
+                hint=f"write the {name} together with the new url, or remove it",
+            )
+
+
+def _server_of(source: Obj) -> list[str]:
+    """Returns the scheme and the server of a GitSource's url, as they are written."""
+    return str(dig(source, ["spec", "url"])).lower().split("/")[:3]
 
 
 def _credentials_of(obj: Obj) -> dict[str, Any]:
