@@ -21,7 +21,7 @@ def with_organisations(context: WriteContext, new: Obj, live: Obj | None) -> Obj
     if not _has_namespace_spec(new):
         return new
     name = new["metadata"].get("name")
-    listed = new["spec"].get(FIELD)
+    listed = _spec_of(new).get(FIELD)
     if listed == [ALL] and ALL not in context.known_organisations().accounts:
         return _with_list(new, [])
     if listed and isinstance(listed, list) and all(isinstance(entry, str) for entry in listed):
@@ -37,14 +37,19 @@ def with_organisations(context: WriteContext, new: Obj, live: Obj | None) -> Obj
 
 def with_kept_organisations(context: WriteContext, new: Obj, live: Obj) -> Obj:
     """Returns the body of an update with the list of ``live``, if it has none. Kubernetes' typed clients drop the field."""
-    if not _has_namespace_spec(new) or FIELD in new["spec"] or not named_in(live) or not context.writer.has(WORK_AT_HOME):
+    if not _has_namespace_spec(new) or FIELD in _spec_of(new) or not named_in(live) or not context.writer.has(WORK_AT_HOME):
         return new
     remark(f"{_PATH} stays as it is: set it to [{ALL}] to let every organisation run the workloads")
     return _with_list(new, named_in(live))
 
 
 def _has_namespace_spec(obj: Obj) -> bool:
-    return obj["kind"] == "Namespace" and isinstance(obj.get("spec"), dict)
+    """False for another kind, and for a spec that the schema refuses. A missing spec is an empty one."""
+    return obj["kind"] == "Namespace" and isinstance(obj.get("spec"), dict | None)
+
+
+def _spec_of(namespace: Obj) -> Obj:
+    return namespace.get("spec") or {}
 
 
 def _with_inherited_list(context: WriteContext, new: Obj) -> Obj:
@@ -77,5 +82,5 @@ def _accounts(listed: list[str], known: KnownOrganisations) -> list[str]:
 
 
 def _with_list(namespace: Obj, accounts: list[str]) -> Obj:
-    spec = {field: value for field, value in namespace["spec"].items() if field != FIELD}
+    spec = {field: value for field, value in _spec_of(namespace).items() if field != FIELD}
     return {**namespace, "spec": spec | ({FIELD: accounts} if accounts else {})}
