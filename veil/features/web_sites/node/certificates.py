@@ -37,6 +37,9 @@ AGAIN_MAX_S = 6 * 3600.0
 
 ACCOUNT_KEY = "account.json"
 
+_Subject = tuple[str, tuple[str, ...]]
+"""A namespace, and the names of one certificate. Another namespace can ask for the same names."""
+
 
 class AcmeIssuer(NamedTuple):
     """Names an issuer by the address of its ACME ``directory``; empty for none."""
@@ -71,10 +74,10 @@ class SiteCertificates:
         self._clock = clock
         self._issuer = issuer
         self._issue = issue
-        self._since_s: dict[tuple[str, ...], float] = {}
-        """Since when this node can answer the issuer's challenges for each set of names."""
-        self._failed: dict[tuple[str, ...], tuple[float, float]] = {}
-        """For each refused set of names: the time of the next try, and the length of the pause."""
+        self._since_s: dict[_Subject, float] = {}
+        """Since when this node can answer the issuer's challenges for each subject."""
+        self._failed: dict[_Subject, tuple[float, float]] = {}
+        """For each refused subject: the time of the next try, and the length of the pause."""
         self.problems: dict[Key, Problem] = {}
         """Why each Ingress does not get its certificate."""
 
@@ -98,11 +101,16 @@ class SiteCertificates:
                     )
 
     async def _renew_if_due(self, ingress: Obj, name: str, names: tuple[str, ...]) -> None:
-        (namespace, _) = key_of(ingress)
+        namespace = key_of(ingress)[0]
+        subject = namespace, names
         now_s = self._clock.now_s()
         secret = self._find_secret(namespace, name)
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
+            return
+        if not _may_be_replaced(secret):
+            message = f"the Secret {name} is immutable or holds more than a certificate, so no new certificate is put into it"
+            self.problems[key_of(ingress)] = Problem("CertificateMissing", f"{message}: name another Secret")
             return
         if not self._issuer.directory:
             message = "it needs a certificate, and this node's operator has set no issuer (VEIL_ACME_DIRECTORY)"
@@ -112,12 +120,12 @@ class SiteCertificates:
             if namespace not in self.thumbprints:
                 account = await self._issue(Order())
                 await self._write(namespace, ACCOUNT, "Opaque", {ACCOUNT_KEY: account.account, THUMBPRINT: account.thumbprint})
-            elif self._is_settled(namespace, names) and now_s >= self._failed.get(names, (0.0, 0.0))[0]:
+            elif self._is_settled(namespace, names) and now_s >= self._failed.get(subject, (0.0, 0.0))[0]:
                 await self._order_certificate(namespace, name, names)
                 self.problems.pop(key_of(ingress), None)
         except VeilError as error:
-            pause_s = min(2 * self._failed.get(names, (0.0, AGAIN_S / 2))[1], AGAIN_MAX_S)
-            self._failed[names] = now_s + pause_s, pause_s
+            pause_s = min(2 * self._failed.get(subject, (0.0, AGAIN_S / 2))[1], AGAIN_MAX_S)
+            self._failed[subject] = now_s + pause_s, pause_s
             log.warning("no certificate for %s: %s", ", ".join(names), error.message)
             message = (
                 f"no certificate for {', '.join(names)}: {error.message}; the node tries again in {pause_s / 60:.0f} minutes"
@@ -127,16 +135,19 @@ class SiteCertificates:
     def _is_settled(self, namespace: str, names: tuple[str, ...]) -> bool:
         proven = {site.host for site in self._sites() if site.namespace == namespace and site.thumbprint}
         if not proven >= {*names}:
-            self._since_s.pop(names, None)
+            self._since_s.pop((namespace, names), None)
             return False
-        return self._clock.monotonic_s() - self._since_s.setdefault(names, self._clock.monotonic_s()) >= SETTLED_S
+        now_s = self._clock.monotonic_s()
+        return now_s - self._since_s.setdefault((namespace, names), now_s) >= SETTLED_S
 
     async def _order_certificate(self, namespace: str, name: str, names: tuple[str, ...]) -> None:
         account = text_of(self._find_secret(namespace, ACCOUNT), ACCOUNT_KEY)
         order = Order(account=account, names=names, directory=self._issuer.directory, authorities=self._issuer.authorities)
         issued = await self._issue(order)
+        if not _may_be_replaced(self._find_secret(namespace, name)):
+            return  # it was written meanwhile, and the next sync says so
         await self._write(namespace, name, TLS, {CERTIFICATE: issued.chain, KEY: issued.key})
-        self._failed.pop(names, None)
+        self._failed.pop((namespace, names), None)
         log.info("%s has a certificate for %s", name, ", ".join(names))
 
     async def _write(self, namespace: str, name: str, kind: str, texts: Mapping[str, str]) -> None:
@@ -145,6 +156,14 @@ class SiteCertificates:
         new_secret: Obj = {"apiVersion": API_VERSION, "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
         wanted = {**(live or new_secret), "spec": {"type": kind, "data": data}}
         await self._write_secret(Admitted.of(wanted), live)
+
+
+def _may_be_replaced(secret: Obj | None) -> bool:
+    """True if there is no such Secret, or it can be changed and has nothing but a certificate, its key and its authority."""
+    if secret is None:
+        return True
+    spec = secret.get("spec")
+    return bool(spec) and not spec.get("immutable") and set(spec.get("data") or ()) <= {CERTIFICATE, KEY, "ca.crt"}
 
 
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:

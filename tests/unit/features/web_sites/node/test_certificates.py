@@ -165,6 +165,22 @@ async def test_one_home_node_asks_and_all_can_prove(home: Home) -> None:
     assert home.running.sites[0].thumbprint == "thumb"
 
 
+@pytest.mark.parametrize("spec", [{"data": {"password": "eA=="}}, {"immutable": True, "data": {"tls.crt": "eA=="}}])
+async def test_a_secret_with_other_contents_is_not_replaced(home: Home, spec: Obj) -> None:
+    home._put({"kind": "Secret", "metadata": {"name": "tls", "namespace": "shop"}, "spec": spec})
+    await home.later(0)
+    assert await home.later(SETTLED_S) == "CertificateMissing"
+    assert (home.orders, home.store.get("Secret", "shop", "tls")["spec"]) == ([], spec)
+
+
+async def test_another_namespace_that_asks_for_the_same_names_delays_nothing(home: Home) -> None:
+    rival = an_ingress("b", "a.test", namespace="other", since="2026-06-01T00:00:00Z", issuer="acme", tls=[{"secretName": "t"}])
+    home._put(rival)
+    for _ in range(3):
+        await home.later(SETTLED_S)
+    assert len(home.orders) == 1
+
+
 async def test_without_an_issuer_it_says_so(home: Home) -> None:
     home.certificates = home.by("")
     assert await home.later(0) == "NoIssuer"
