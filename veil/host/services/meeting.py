@@ -43,6 +43,13 @@ RELAYED_MAX = 256
 RELAYED_BYTES_PER_S = 32 << 20
 """How fast one member's bytes are passed on: more than most lines behind NAT carry."""
 
+PAIR_SURE = 16
+PAIR_SURE_BYTES_PER_S = 2 << 20
+"""Two members get so many connections of each kind, and about this rate, even if the limits of one of them are used up.
+
+Both ends show the same token, so a liar can play both, and use up the limits of any other member.
+"""
+
 MEMBERS_MAX = 4096
 
 Pair = tuple[PeerId, PeerId]
@@ -80,6 +87,8 @@ class Meetings:
         self._sought: dict[Pair, deque[asyncio.Future[socket.socket]]] = {}
         self._open: Counter[PeerId] = Counter()
         self._rates: Buckets[PeerId] = Buckets(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
+        self._open_by_pair: Counter[Pair] = Counter()
+        self._sure_rates: Buckets[Pair] = Buckets(PAIR_SURE_BYTES_PER_S, PAIR_SURE_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
 
     @property
     def count(self) -> int:
@@ -120,7 +129,8 @@ class Meetings:
                 future.set_result(connection)
                 return
         self._waiting = {other_pair: kept for other_pair, waiting in self._waiting.items() if (kept := _alive(waiting))}
-        if sum(len(waiting) for (_, waiter), waiting in self._waiting.items() if waiter == pair[1]) >= WAITING_MAX:
+        waiting_count = sum(len(waiting) for (_, waiter), waiting in self._waiting.items() if waiter == pair[1])
+        if waiting_count >= WAITING_MAX and len(self._waiting.get(pair, ())) >= PAIR_SURE:
             raise LimitExceeded(f"WAITING_MAX={WAITING_MAX} connections of {peer_id_text(pair[1])} wait here")
         self._waiting.setdefault(pair, deque()).append(connection)
 
@@ -142,16 +152,20 @@ class Meetings:
                 self._sought.pop(pair, None)
 
     async def _bring_together(self, pair: Pair, connection: socket.socket) -> None:
-        if any(self._open[member] >= RELAYED_MAX for member in pair):
+        if any(self._open[member] >= RELAYED_MAX for member in pair) and self._open_by_pair[pair] >= PAIR_SURE:
             raise LimitExceeded(f"this node already relays RELAYED_MAX={RELAYED_MAX} connections for that member")
         self._open.update(pair)
+        self._open_by_pair[pair] += 1
         try:
             other = await self._next(pair)
             await join(await stream(connection), await stream(other), lambda size: self._pace(pair, size))
         finally:
             self._open.subtract(pair)
+            self._open_by_pair -= Counter([pair])
 
     def _pace(self, pair: Pair, size: int) -> float:
+        if self._sure_rates.take(pair, size):
+            return 0.0
         return max(self._rates.spend(member, size) for member in pair)
 
 

@@ -149,6 +149,7 @@ async def test_a_member_has_so_much_of_a_third(monkeypatch: pytest.MonkeyPatch) 
         pauses_s = [third.meetings._pace((seeker.peer, waiter.peer), RELAYED_BYTES_PER_S) for _ in range(2)]
         assert pauses_s == [0, pytest.approx(1, abs=time.monotonic() - began_s)]
         monkeypatch.setattr(meeting, "RELAYED_MAX", 2)
+        monkeypatch.setattr(meeting, "PAIR_SURE", 1)
         seeker.meets(waiter, at=third)
         first = [await seeker.connections.open(waiter.peer, seeker.peer, b"shop") for _ in range(2)]
         with pytest.raises((OSError, EOFError)):
@@ -157,6 +158,22 @@ async def test_a_member_has_so_much_of_a_third(monkeypatch: pytest.MonkeyPatch) 
             shared.abort()
         await until(lambda: not third.meetings.count, every_s=0.01)
         assert await seeker.says(waiter, b"x") == b"x"
+
+
+async def test_a_liar_that_plays_both_ends_leaves_room_for_other_pairs(monkeypatch: pytest.MonkeyPatch) -> None:
+    for limit in ("WAITING_MAX", "RELAYED_MAX", "PAIR_SURE"):
+        monkeypatch.setattr(meeting, limit, 1)
+    async with nodes(4) as (liar, honest, victim, third):
+        forged = liar.peer, victim.peer
+        third.meetings._open.update(forged)
+        kept, other_end = socket.socketpair()
+        with other_end:
+            kept.setblocking(False)
+            third.meetings._keep(forged, kept)
+            assert third.meetings._pace(forged, 1000 * RELAYED_BYTES_PER_S) > 0
+            assert third.meetings._pace((honest.peer, victim.peer), 1) == 0
+            honest.meets(victim, at=third)
+            assert await honest.says(victim, b"x") == b"x"
 
 
 def test_a_token_is_its_makers_word_for_a_while() -> None:
