@@ -445,7 +445,7 @@ def _is_made_when_bound(plan: InstancePlan) -> bool:
 
     A guest would get a network before any member has agreed to it. Another Instance may still hold the ports or the claims.
     """
-    if plan.containers[0].spec.processes_of:
-        return True
     has_claims = any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes)
-    return plan.network is not None and (not plan.own or has_claims or bool(plan.network.ports or plan.datasets))
+    if has_claims or plan.datasets or plan.containers[0].spec.processes_of:
+        return True
+    return plan.network is not None and (not plan.own or bool(plan.network.ports))

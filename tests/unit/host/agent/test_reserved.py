@@ -142,3 +142,12 @@ async def test_nothing_runs_unbound_in_any_order_of_events(host: Any) -> None:
     wanted = {"reserved": ContainerState.CREATED, "bound": ContainerState.RUNNING}
     assert states(host) == {host.id(number): wanted[what] for number, what in now.items() if what != "none"}
     assert host.runtime.overlaps == []
+
+
+async def test_nothing_is_made_ahead_for_a_claim(host: Any) -> None:
+    volume = {"name": "data", "claim": {"size": "1Mi", "name": "files", "uid": "0a" * 16}}
+    container = {"name": "main", "image": "app:1", "command": ["serve"], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    host.want(replace(reserved(host, containers=[container], volumes=[volume]), has_claims=False, own=True))
+    await host.until(lambda: host.count("pull") == 1)
+    await asyncio.sleep(60)
+    assert (states(host), list(host.log_dir.parent.glob("claims*/*/*"))) == ({}, [])
