@@ -22,7 +22,7 @@ from veil.base.types import Digest, Epoch, Generation, ObjectId, namespace_of
 from veil.cluster.chain.ports import Objects
 from veil.cluster.chain.transactions.object_batches import OBJECTS_MAX
 from veil.cluster.mesh.ports import Mesh
-from veil.errors import Conflict, Refused, Unavailable, VeilError
+from veil.errors import Conflict, DeadlineExceeded, Refused, Unavailable, VeilError
 from veil.model.store.envelopes import demand_in, envelope_of
 from veil.model.store.journal import Binding
 from veil.model.store.projection import Projection
@@ -121,14 +121,17 @@ class Demands:
     async def delete_with(self, workload: ObjectRow, generation: Generation) -> None:
         """Deletes a workload and its demands. Raises only if the workload's own deletion fails.
 
-        They are sent together, and so share a block. If the workload stays, :meth:`complete` makes its demands again. Only the
+        They are sent together, and so share a block. If the workload stays, its demands are put back. Only the
         demands of an unshared workload record that a committee has got its shares, so those wait until it is deleted.
         """
         envelope = envelope_of(workload)
         must_wait = envelope is None or (envelope.unshared and self._access.was_shared(envelope))
         sent = [] if must_wait else self._rows_of(workload.object_id)
         deletion = self._objects.delete_object(WORKLOAD, workload.object_id, generation)
-        for outcome in await asyncio.gather(deletion, *map(self._try_delete, sent), return_exceptions=True):
+        outcomes = await asyncio.gather(deletion, *map(self._try_delete, sent), return_exceptions=True)
+        if isinstance(outcomes[0], VeilError) and not isinstance(outcomes[0], DeadlineExceeded):
+            await asyncio.gather(*map(self._put_back, sent))
+        for outcome in outcomes:
             if outcome is not None:
                 raise outcome
         await asyncio.gather(*(self._try_delete(row) for row in self._rows_of(workload.object_id) if row not in sent))
@@ -143,6 +146,11 @@ class Demands:
             await self._objects.delete_object(DEMAND, row.object_id, row.generation)
         except (Refused, Unavailable) as error:
             log.warning("the demand %s stays on the chain for now: %s", row.object_id.hex(), error.message)
+
+    async def _put_back(self, row: ObjectRow) -> None:
+        """Writes a demand again, unless the chain has one. After a failure, :meth:`complete` makes it."""
+        with contextlib.suppress(Refused, Unavailable):
+            await self._objects.apply_object(DEMAND, row.object_id, Generation(0), row.envelope)
 
     async def sweep(self) -> int:
         """Removes demands whose object is not there, and returns how many.

@@ -50,11 +50,12 @@ async def test_a_workload_and_its_demands_of_two_epochs_leave_together(monkeypat
 async def test_a_workload_whose_deletion_is_refused_gets_its_demand_back(monkeypatch):
     async with clinic() as world:
         await world.apply(listing())
+        (demand,) = world.demands()
         Deletions(world.first, monkeypatch, WORKLOAD, Conflict("another writer was faster"))
         with pytest.raises(Conflict):
             await world.first.writer.delete(await world.read())
-        await world.complete()
-        assert [demand.resources for demand in world.demands()] == [world.envelope().resources]
+        await world.settle()
+        assert world.demands() == [demand]
 
 
 async def test_a_demand_that_stays_does_not_fail_the_deletion(monkeypatch):
