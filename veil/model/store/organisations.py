@@ -8,7 +8,7 @@ from veil.base.types import NamespaceId, ObjectId, namespace_object_id, namespac
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.rows import NodeRow, ObjectRow
 from veil.model.wire.objects import KINDS, Envelope
-from veil.model.wire.peers.restrictions import Restriction
+from veil.model.wire.peers.restrictions import NOBODY, Restriction
 
 
 class _Chain(Protocol):
@@ -47,5 +47,7 @@ def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:
 
 
 def names_only(organisations: Collection[bytes], accounts: Collection[str]) -> bool:
-    """True if there is a list, and it has nothing but some of ``accounts``."""
+    """True if there is a list, and it has nothing but some of ``accounts``. NOBODY names no stranger either."""
+    if tuple(organisations) == NOBODY:
+        return True
     return bool(organisations) and {f"0x{account.hex()}" for account in organisations} <= set(map(str.lower, accounts))

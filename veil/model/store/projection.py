@@ -513,7 +513,11 @@ class Projection:
 
     def enrolled(self, organisation: Address) -> list[Address]:
         """Returns the accounts that :meth:`organisation_of` gives ``organisation`` for, also former keys and nodes' accounts."""
-        return sorted(Address(row[0]) for row in self._tables.scan(ORGANISATIONS, "organisation = ?", organisation))
+
+        def read() -> list[Address]:
+            return sorted(Address(row[0]) for row in self._tables.scan(ORGANISATIONS, "organisation = ?", organisation))
+
+        return list(self._once(ORGANISATIONS.name, ("enrolled", organisation), read))
 
     def organisations(self) -> tuple[OrganisationRow, ...]:
         """Returns one record for each organisation and witness, oldest first.

@@ -159,9 +159,15 @@ class Access:
         return frozenset() if self._projection.namespace(namespace).awaits_owner else self.owners(namespace)
 
     def owner_in_lists(self, namespace: NamespaceId) -> frozenset[Address]:
-        """Returns the accounts by which a list of organisations names the namespace's confirmed owner."""
+        """Returns the accounts by which a list of organisations names the namespace's confirmed owner.
+
+        In a founded cluster these include the accounts of its former machines, so that removing a machine widens no list.
+        """
         owners = self.confirmed_owners(namespace)
-        return owners.union(map(self.common_account, owners))
+        if self._projection.council() is None:
+            return owners
+        organisations = set(map(self.common_account, owners))
+        return owners.union(organisations, *map(self._projection.enrolled, organisations))
 
     def lists_only_owner(self, namespace: NamespaceId, listed: Collection[bytes]) -> bool:
         """True if only the owner's nodes may run a workload that names ``listed``. Without any, the namespace's list counts."""

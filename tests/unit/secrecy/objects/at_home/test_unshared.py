@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.secrecy.objects.at_home.clinic import CLINIC, LAB, OLDER, SPACE, both_pieces, clinic, listing, slots_in
-from tests.unit.secrecy.objects.world import valid
+from tests.unit.secrecy.objects.world import namespace, valid
 from veil.api.fits.trials import trial_of, workload_of
 from veil.cluster.chain.records import role_id
 from veil.errors import ConfigInvalid, FheUnavailable
@@ -11,6 +11,7 @@ from veil.model.manifest.validation.validate import validate_object
 from veil.model.store.projection import Projection
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Envelope, Resources, object_id
+from veil.model.wire.peers.restrictions import Restriction
 from veil.secrecy.access.access import Access
 from veil.secrecy.ceremony.epoch_admin import activate, left_behind
 
@@ -48,6 +49,35 @@ async def test_a_founded_cluster_knows_the_owner_s_role_by_the_id_of_its_organis
         monkeypatch.setattr(Projection, "organisation_of", lambda _, account: ORGANISATION if account == CLINIC else account)
         await world.apply(listing(ORGANISATION))
         assert (world.shared_pieces(), len(world.demands())) == ((set(), 0) if is_founded else (both_pieces(1), 1))
+
+
+async def test_the_account_of_a_machine_that_its_owner_has_removed_widens_no_list(monkeypatch):
+    machine = "0x" + "5" * 40
+    role = b"r" * 32
+    monkeypatch.setattr(Projection, "council", lambda projection: "0x" + "c" * 40)
+    async with clinic() as world:
+        with world.first.projection.batch() as writer:
+            writer.put_owner_role(CLINIC, role)
+            writer.put_role(role, machine, held=True)
+            writer.put_organisation(machine, CLINIC)
+        await world.apply(listing(CLINIC, machine))
+        with world.first.projection.batch() as writer:
+            writer.put_role(role, machine, held=False)
+        await world.complete()
+        assert (world.envelope().unshared, world.parts_with_shares()) == (True, [])
+
+
+async def test_a_restriction_that_leaves_nobody_on_the_list_adds_no_shares():
+    async with clinic() as world:
+        await world.set_namespace(CLINIC)
+        await world.apply(listing())
+        live = await world.read("Namespace", "", "default")
+        await world.first.writer.apply(valid(namespace() | {"spec": live["spec"] | {"organisations": [LAB]}}), live)
+        await world.settle()
+        narrowed = Restriction(namespace=SPACE, uid=bytes(16), number=1, organisations=(bytes.fromhex(CLINIC[2:]),))
+        world.first.projection.restrict({SPACE: narrowed})
+        await world.first.writer.demands.complete([world.keys])
+        assert world.parts_with_shares() == []
 
 
 async def test_two_own_nodes_get_a_demand_that_is_the_same_for_any_figures():
