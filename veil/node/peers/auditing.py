@@ -96,7 +96,7 @@ class Auditing:
         Raises NotFound, Forbidden, InvalidInput, DigestMismatch.
         """
         row, batch, index, _ = await self._leaf_of(name, leaf)
-        bound = self._own_bound(Digest(batch.leaves[index])) if batch else None
+        bound = self._own_bound(Digest(batch.leaves[index])) if batch and index < len(batch.leaves) else None
         transcripts: dict[Role, Transcript] = {}
         if bound is not None:
             for role in _ROLES:
