@@ -24,3 +24,6 @@ async def test_a_name_becomes_an_account_and_a_mistyped_one_is_refused(served: F
     assert "created" in (await veil("apply", "-f", str(manifest))).out
     assert "unchanged" in (await veil("apply", "-f", str(manifest))).out
     assert served.store.get("Namespace", "", "project")["spec"]["organisations"] == [LAB]
+
+    manifest.write_text(MANIFEST.replace(", spec: {organisations: [NAME]}", ""))
+    assert "every organisation may run the workloads of project" in (await veil("apply", "-f", str(manifest))).err

@@ -148,14 +148,6 @@ async def test_removing_the_list_opens_the_namespace_with_a_warning(clinic: Memb
     assert clinic.listed("clinic") == []
 
 
-async def test_a_patch_that_removes_the_whole_spec_gets_that_warning_too(clinic: Member) -> None:
-    with remarks_heard() as heard:
-        await clinic.verbs.patch(YOU, parse_target(f"{PATH}/clinic"), MERGE, {"spec": None}, Options())
-    await clinic.home.read()
-    assert clinic.listed("clinic") == []
-    assert any("every organisation may run the workloads of clinic" in warning for warning in heard)
-
-
 async def test_an_older_cluster_behaves_as_before_and_says_so() -> None:
     async with a_home((0, 9, 0)) as home:
         await introduce(home.node, "clinic")
