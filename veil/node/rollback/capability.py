@@ -17,6 +17,7 @@ from veil.node.loop import Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.forward_references import BOOKMARKS
 from veil.node.ports.capability import Capability
+from veil.node.rollback.forgotten_runs import ForgottenRuns
 from veil.node.rollback.keeper import BookmarkKeeper
 from veil.node.rollback.reset import MESSAGE, NOTICE, request_reset
 from veil.node.rollback.sender import BookmarkSender, keepers_in
@@ -26,6 +27,7 @@ RENEW_S = 300.0
 
 LOOK_S = 1.0
 KEEPERS_S = 5.0
+LIST_S = 5.0
 SWEEP_S = 3600.0
 
 PAUSE_S = 10.0
@@ -48,6 +50,8 @@ class RollbackCapability(Capability):
         self._blobs = BlobStore(self._directory / "blobs")
         self._keeper = BookmarkKeeper(self._directory, cluster)
         self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, self._note_proof)
+        self._runs = ForgottenRuns(local.identity.peer_id, local.journal.counters, node.state.projection)
+        node.replicas.placement.local.may_have_run = self._runs.has
         self._looked_s = local.clock.now_s()
         self._changes = self._count_changes()
 
@@ -60,7 +64,8 @@ class RollbackCapability(Capability):
             Periodic(BOOKMARKS, self._renew, RENEW_S),
             Periodic("causes for bookmarks", self._follow_changes, LOOK_S),
             Periodic("keepers of bookmarks", self._follow_keepers, KEEPERS_S, woken_by_mesh=True),
-            Periodic("kept bookmarks", self._sweep, SWEEP_S, removes=True),
+            Periodic("runs before a reset", self._list_runs, LIST_S, needs_chain=True),
+            Periodic("kept bookmarks and forgotten runs", self._sweep, SWEEP_S, removes=True),
         ]
 
     def protocols(self) -> Mapping[str, CheckedHandler]:
@@ -110,5 +115,9 @@ class RollbackCapability(Capability):
             approvals_ns = (self._directory / DATASETS / APPROVALS).stat().st_mtime_ns
         return self._node.local.journal.rounds.spent_since_start, approvals_ns
 
+    async def _list_runs(self) -> None:
+        await self._runs.make_list(self._node.writers.channel.complete_view)
+
     async def _sweep(self) -> None:
+        self._runs.sweep()
         self._keeper.sweep(self._node.state.projection)

@@ -46,6 +46,8 @@ def request_reset(directory: Path, after_s: int) -> None:
 
 def reset_if_requested(directory: Path, clock: Clock) -> None:
     """Call it before the node opens any of its files. Raises StorageUnavailable, ConfigInvalid."""
+    if (directory / "store.db").exists() and not (directory / "journal.db").exists():  # the journal is lost
+        request_reset(directory, 0)
     if not (directory / REQUEST).exists():
         return
     try:

@@ -50,7 +50,7 @@ DEMAND = KINDS["Demand"]
 WORKLOAD = KINDS["Workload"]
 
 HasRun = Callable[[ObjectId, int], bool]
-"""True if this node has recorded a holder of a workload's template, whose replicas run at most once."""
+"""True if this node has recorded a holder of a template whose replicas run at most once, or may have forgotten one."""
 
 
 class Demands:

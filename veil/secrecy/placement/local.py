@@ -61,6 +61,8 @@ class Local:
     """True if the view has the newest block, however old that is, and the chain could make another."""
     adopted_key: Callable[[ObjectId, Digest], Secret | None] = lambda object_id, part: None
     """Returns the key to a part that was sealed before this node became a home node, if another one has given it."""
+    may_have_run: Callable[[ObjectId, int], bool] = lambda object_id, generation: False
+    """True if a reset may have cost this node its record of the template's runs (:mod:`veil.node.rollback.forgotten_runs`)."""
     standby: SigningTimes = field(init=False)
     ranking: Ranking = field(init=False)
     _term: tuple[Term, float] | None = field(init=False, default=None)

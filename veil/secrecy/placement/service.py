@@ -309,8 +309,8 @@ class PlacementService:
         return not self._core.holders.is_listening and not self._core.holders.is_held_by_another(leaf)
 
     def has_run(self, object_id: ObjectId, generation: int) -> bool:
-        """True if this node has recorded a holder of that template, whose replicas run at most once."""
-        return self._core.holders.has_run(object_id, generation)
+        """True if this node has recorded a holder of that template's single runs, or may have forgotten one."""
+        return self._core.holders.has_run(object_id, generation) or self.local.may_have_run(object_id, generation)
 
     def is_leaving(self, key: ReplicaKey) -> bool:
         """True if the replica's holder has told this node that it wants to be replaced."""

@@ -33,7 +33,8 @@ BY_ABSENCE = {
     "node/homes/keeper.py": "kept names",
     "node/homes/keys.py": "unused home keys",
     "node/updates/keeper.py": "kept keys",
-    "node/rollback/keeper.py": "kept bookmarks",
+    "node/rollback/keeper.py": "kept bookmarks and forgotten runs",
+    "node/rollback/forgotten_runs.py": "kept bookmarks and forgotten runs",
 }
 """The modules that remove what the view lacks, each with its loop."""
 

@@ -164,8 +164,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "NodeLost": (
         Cause.NODE_LOST,
-        "The node that ran it is silent, or may not hold it any longer.",
-        "Wait: Veil places it again. If it has failed, create it again.",
+        "The node that ran it is silent, or may not hold it any longer. Or its home node was reset, and cannot tell if it ran.",
+        "Wait: Veil places it again. If it has failed, check what it has done, and create it again.",
     ),
     "InstancesMissing": (
         Cause.IN_PROGRESS,

@@ -29,6 +29,11 @@ class Counters:
             if value > self.value(name):
                 database.execute("INSERT OR REPLACE INTO counters VALUES (?, ?)", (name, value))
 
+    def remove(self, name: str) -> None:
+        """Removes a counter whose name is never used again."""
+        with transaction(self._database) as database:
+            database.execute("DELETE FROM counters WHERE name=?", (name,))
+
     def value(self, name: str) -> int:
         """Returns the highest number that was given out or reserved; 0 for none."""
         row = self._database.execute("SELECT value FROM counters WHERE name=?", (name,)).fetchone()

@@ -9,7 +9,8 @@ A takeover needs no decision (:mod:`veil.secrecy.placement.log.takeovers`). A me
 
 Where home nodes guard a workload (:mod:`veil.secrecy.placement.rules.home`), the committee gives nothing. The first home node
 that is not gone gives the whole key, to an eligible node of the owner, however that was chosen. Home nodes share no journal. So
-for replicas that run at most once, only the first of those to which the part was sealed gives it.
+for replicas that run at most once, only the first of those to which the part was sealed gives it. If a reset has cost that
+node its journal, it reports the replicas of older templates as ended.
 
 In all cases the replica must have no other holder (:mod:`veil.secrecy.placement.committee.holders`).
 """
@@ -66,6 +67,8 @@ class _Grant:
     leaf: Leaf | None
     """The leaf by which the winner holds a replica; None for the key of the resources."""
     until_s: float
+    coordinator: PeerId | None
+    """The coordinator that waits for the answer to an offer, where a home node is asked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +118,8 @@ class KeyKeeper:
         if not (isinstance(request, HomeKeyRequest) and runs_once(self.local.view, ObjectId(opened.object_id))):
             self._grant(opened, winner)  # otherwise the part has to say first that it is this node's task
         leaf = request.bound.leaf if request.bound is not None and request.piece == "template" else None
-        self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s)
+        coordinator = PeerId(request.coordinator) if isinstance(request, HomeKeyRequest) and request.bound is None else None
+        self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s, coordinator)
         return self._serve(digest, opened)
 
     def _grant(self, opened: Open, winner: PeerId) -> None:
@@ -230,6 +234,8 @@ class KeyKeeper:
             if part.epoch == NO_EPOCH and runs_once(self.local.view, ObjectId(part.object_id)):
                 if part.homes[0][0] != self.local.peer:
                     return []
+                if self.local.may_have_run(ObjectId(part.object_id), grant.opened.generation):
+                    return self._report_lost(grant)
                 self._grant(grant.opened, grant.winner)
             member, share = self._whole_key(digest, part, grant) if part.epoch == NO_EPOCH else self._own_share(part)
         except (Forbidden, Untrusted, ValueError, IndexError) as error:
@@ -237,6 +243,12 @@ class KeyKeeper:
             return []
         reply = ContentKeyShare(round=grant.opened.round, piece=part.piece, part=digest, member=member, share=share)
         return [self.local.send(grant.winner, reply)]
+
+    def _report_lost(self, grant: _Grant) -> Effects:
+        """Tells the coordinator that the offered replicas, of which this node hears no holder, get no node."""
+        replicas = grant.opened.replicas
+        report = HeldElsewhere(round=grant.opened.round, replicas=replicas, ended=tuple((replica, False) for replica in replicas))
+        return [self.local.send(grant.coordinator, report)] if grant.coordinator else []
 
     def _own_share(self, part: SealedPart) -> tuple[int, bytes]:
         """Returns this member's number and its share. Raises Untrusted, ValueError, IndexError."""

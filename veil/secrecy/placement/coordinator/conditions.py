@@ -65,7 +65,9 @@ class _ShownCondition(NamedTuple):
 _NONE = _ShownCondition()
 _SUCCEEDED = _ShownCondition("Completed", "it had succeeded when its node stopped reporting", has_ended=True)
 _LOST = _ShownCondition(
-    reasons.NODE_LOST, "its node has stopped reporting or has ended it, and it must not run a second time", has_ended=True
+    reasons.NODE_LOST,
+    "its node has stopped reporting or has ended it, or its home node was reset, and it must not run a second time",
+    has_ended=True,
 )
 
 

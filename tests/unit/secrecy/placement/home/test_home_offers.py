@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.secrecy.placement.home.home_world import CLINIC, LAB, HomeWorld
+from tests.unit.secrecy.placement.simulator.doubles import MemoryJournal
 from tests.unit.secrecy.placement.simulator.invariants import opened_of
 from tests.unit.secrecy.placement.simulator.nodes import HISTORIES, SMALL, Faults, seeds
 from veil.model.wire import compatibility
@@ -222,6 +223,69 @@ def test_a_replica_that_runs_once_gets_no_second_node(has_keys):
     world.nodes[0].crash()
     world.pass_s(8 * world.settings.lease_s)
     assert (world.nodes_of(once), world.reason_of(once, 0)) == ([], reasons.NODE_LOST)
+
+
+def reset(world, number, *workloads):
+    """The node loses its journal and its containers, and lists the workloads' templates as forgotten."""
+    forgotten = {(workload.id, 1) for workload in workloads}
+
+    def prepare_with_list(node):
+        world.prepare(node)
+        if node.number == number:
+            node.core.local.may_have_run = lambda *template: template in forgotten
+
+    world.customise = prepare_with_list
+    world.nodes[number].crash()
+    world.nodes[number].journal = MemoryJournal()
+    world.runs[number] = set()
+
+
+@pytest.mark.parametrize("machines", [1, 2])
+@pytest.mark.parametrize("has_keys", [True, False])
+def test_a_home_node_that_was_reset_runs_no_replica_again_and_runs_new_ones(machines, has_keys):
+    world = HomeWorld(machines, has_keys=has_keys)
+    world.machines[-1].has_pressure = True
+    once = world.apply(world.name_for(1), 1, steering={"once": True})
+    world.settle(once)
+    assert world.nodes_of(once) == [0]
+    world.machines[-1].has_pressure = False
+    reset(world, 0, once)
+    since = len(world.said)
+    world.pass_s(8 * world.settings.lease_s)
+    assert (world.got_keys(since), world.nodes_of(once), world.reason_of(once, 0)) == (set(), [], reasons.NODE_LOST)
+    new = world.apply("new", 1, steering={"once": True})
+    world.settle(new)
+    assert len(world.nodes_of(new)) == 1
+
+
+def test_a_forgotten_replica_that_a_round_would_place_ends_too():
+    world = HomeWorld(machines=3, homes=(3,))
+    once = world.apply(world.name_for(1), 1, steering={"once": True})
+    reset(world, 3, once)
+    world.pass_s(4 * world.settings.lease_s)
+    assert (world.rounds, world.got_keys(), world.reason_of(once, 0)) == (1, set(), reasons.NODE_LOST)
+
+
+def test_a_replica_on_another_node_outlasts_the_reset_of_its_home_node():
+    world = HomeWorld(machines=2)
+    world.machines[0].has_pressure = True
+    once = world.apply(world.name_for(1), 1, steering={"once": True})
+    world.settle(once)
+    places = world.places(once)
+    reset(world, 0, once)
+    world.pass_s(8 * world.settings.lease_s)
+    assert (world.nodes_of(once), world.places(once)) == ([3], places)
+
+
+def test_the_reset_of_a_second_home_node_ends_no_replica():
+    world = HomeWorld(machines=2, homes=(0, 3))
+    world.machines[0].has_pressure = world.machines[3].has_pressure = True
+    once = world.apply(world.name_for(1), 1, steering={"once": True})
+    reset(world, 3, once)
+    world.pass_s(2 * world.settings.lease_s)
+    world.machines[3].has_pressure = False
+    world.settle(once)
+    assert world.nodes_of(once) == [3]
 
 
 def test_own_work_starts_while_the_chain_stands():
