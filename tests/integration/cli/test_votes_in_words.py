@@ -16,6 +16,7 @@ from veil.base.types import Address
 from veil.cli.accounts import organisation_called
 from veil.cli.founding.report import _add_members
 from veil.cluster.chain.contract import Contract, calldata
+from veil.cluster.chain.events import logs
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.deploy import deploy_contract
 from veil.cluster.chain.governance.timelock import ContractCall
@@ -225,7 +226,7 @@ async def test_status_shows_a_few_votes_of_each_organisation_and_cuts_long_ones(
     with patch.object(council.Council, "tally", autospec=True, side_effect=council.Council.tally) as tally:
         long, *steps, more = await next_steps(members)
     assert (len(steps), tally.call_count) == (VOTES_SHOWN_MAX, VOTES_SHOWN_MAX + 1)
-    assert "up to 2 more" in more
+    assert "left out here, and `veil organisation votes` lists all" in more
     assert ("alpha proposes" in long, len(long) < 2 * VOTE_TEXT_MAX, "--approve" in long) == (True, True, False)
     assert len(await members.run("beta", "organisation votes")) == VOTES_SHOWN_MAX + 3
 
@@ -257,8 +258,26 @@ async def test_an_early_vote_does_not_hide_anothers_newest(members: Members) -> 
     await alpha.vote(alpha.registry_call("setDownSigners", 3))
     await alpha.vote(hidden)
 
-    tallies, left_out = await alpha.newest_tallies(1)
-    assert ([tally.call for tally in tallies], left_out) == ([hidden, cover], 1)
+    tallies, has_more = await alpha.newest_tallies(1)
+    assert ([tally.call for tally in tallies], has_more) == ([hidden, cover], True)
+
+
+async def test_a_flood_of_votes_is_not_read_and_hides_no_other(members: Members, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(council, "VOTES_READ_MAX", 2)
+    monkeypatch.setattr(council, "FIRST_RANGE_BLOCKS", 1)
+    alpha, beta, gamma = (members.founded[name].council for name in ("alpha", "beta", "gamma"))
+    passed, earliest, *flood = (alpha.registry_call("setDownSigners", count) for count in range(1, 13))
+    await alpha.vote(passed)
+    await beta.vote(passed)
+    assert await alpha.newest_tallies(1) == ([], False)
+    await alpha.vote(earliest)
+    for call in flood:
+        await gamma.vote(call)
+
+    with patch.object(logs, "parse", side_effect=logs.parse) as parse:
+        tallies, has_more = await alpha.newest_tallies(VOTES_SHOWN_MAX)
+    assert ([tally.call for tally in tallies], has_more) == ([earliest, *flood[-2:]], True)
+    assert parse.call_count < len(flood)
 
 
 async def test_an_approval_does_not_count_for_the_next_round(members: Members) -> None:

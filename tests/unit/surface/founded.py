@@ -75,7 +75,7 @@ def _fixed_records() -> Iterator[None]:
     council.invitations.return_value = [invitation]
     council.organisations.return_value = [CLINIC]
     council.tallies.return_value = [CallVotes(call=ContractCall(SOMEBODY, b"call"), votes=(SOMEBODY,), needed=2, round=0)]
-    council.newest_tallies.return_value = (council.tallies.return_value, 0)
+    council.newest_tallies.return_value = (council.tallies.return_value, False)
     council.vote.return_value = council.tallies.return_value[0]
     projection = Mock(policy=bytes, organisations=lambda: [CLINIC, WITNESS], members=lambda: {SEAT.peer: SEAT})
     chain, status = AsyncMock(encode=Mock()), _chain_status()

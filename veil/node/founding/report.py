@@ -134,7 +134,7 @@ async def add_votes(report: Obj, reader: VoteReader, council: Council) -> None:
 
     A step offers ``--approve`` only if it has all the vote's words.
     """
-    tallies, left_out = await council.newest_tallies(VOTES_SHOWN_MAX)
+    tallies, has_more = await council.newest_tallies(VOTES_SHOWN_MAX)
     names = {organisation["id"]: organisation["name"] for organisation in report["organisations"]}
     for tally in tallies:
         if report["founders"] and _renews_keys(tally, reader.projection):
@@ -149,8 +149,8 @@ async def add_votes(report: Obj, reader: VoteReader, council: Council) -> None:
             command += f" --approve {vote_id(tally.call)}"
         proposal = f"{names.get(tally.proposer, tally.proposer)} proposes: {text}"
         report["next"].append(f"{who}: {proposal}. `{command}` ({len(tally.votes)} of {tally.needed} votes so far)")
-    if left_out:
-        report["next"].append(f"any member: `veil organisation votes` lists up to {left_out} more")
+    if has_more:
+        report["next"].append("any member: older votes are left out here, and `veil organisation votes` lists all")
 
 
 def _renews_keys(tally: CallVotes, projection: ProjectionReader) -> bool:

@@ -4,7 +4,7 @@ Nothing proves these logs. The registry's own are read ahead and checked (:mod:`
 """
 
 import math
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
 from veil.base.types import Address
@@ -25,8 +25,14 @@ class PlainLogs:
 
     def __init__(self, endpoints: Endpoints, contract: Address, *topics: bytes) -> None:
         self._endpoints = endpoints
-        self._filter = {"address": contract} | ({"topics": ["0x" + topic.hex() for topic in topics]} if topics else {})
+        self._contract = contract
+        self._topics: list[str | list[str] | None] = ["0x" + topic.hex() for topic in topics]
         self._blocks = RANGE_MAX_BLOCKS
+
+    def only(self, position: int, topics: Iterable[bytes]) -> None:
+        """Limits the ranges that are read from now on to logs that have one of ``topics``, at least one, at ``position``."""
+        before = [*self._topics[:position], *[None] * (position - len(self._topics))]
+        self._topics = [*before, ["0x" + topic.hex() for topic in topics]]
 
     async def newest_block(self) -> int:
         """Returns the number of the chain's newest block."""
@@ -53,23 +59,29 @@ class PlainLogs:
         """Returns the logs of the blocks ``first`` to ``last``, oldest first."""
         return [log async for log in self.backwards(first, last)][::-1]
 
-    async def backwards(self, first: int, last: int, *, requests_max: float = math.inf) -> AsyncIterator[RawLog]:
+    async def backwards(
+        self, first: int, last: int, *, requests_max: float = math.inf, first_blocks: int = RANGE_MAX_BLOCKS
+    ) -> AsyncIterator[RawLog]:
         """Yields the logs of the blocks ``first`` to ``last``, newest first, and ends early after ``requests_max`` ranges.
 
-        A range is read only when the caller gets to it.
+        A range is read only when the caller gets to it. The first has at most ``first_blocks``, and each next one twice as many.
         """
+        blocks = first_blocks
         while first <= last and requests_max > 0:
             requests_max -= 1
-            start = max(first, last - self._blocks + 1)
+            start = max(first, last - min(blocks, self._blocks) + 1)
             range_logs = await self._range(start, last)
             if range_logs is not None:
                 for log in reversed(range_logs):
                     yield log
                 last = start - 1
+                blocks = min(2 * blocks, RANGE_MAX_BLOCKS)
 
     async def _range(self, first: int, last: int) -> list[RawLog] | None:
         """Returns None if the range was too large; the next one is smaller."""
-        where = {**self._filter, "fromBlock": hex(first), "toBlock": hex(last)}
+        where: dict[str, Any] = {"address": self._contract, "fromBlock": hex(first), "toBlock": hex(last)}
+        if self._topics:
+            where["topics"] = self._topics
         try:
             entries = await reach(self._endpoints, lambda rpc: rpc.call(list[LogEntry], "eth_getLogs", where))
         except RpcRefused as error:

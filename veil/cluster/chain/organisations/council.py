@@ -34,7 +34,14 @@ ADMISSION_GAS = 1_200_000
 VOTE_S = 7 * 24 * 3600
 """How long the contract counts a vote."""
 
+VOTES_READ_MAX = 100
+"""After this many votes of one organisation, a report asks the chain for no older ones of it. A member can cast any number."""
+
+FIRST_RANGE_BLOCKS = 16
+"""How many blocks a report reads votes of first. A range is read whole, so a small one ends a flood that goes on early."""
+
 _GAS_PER_BYTE = 50
+_VOTER_TOPIC = 2
 _CALL_MADE = bytes(keccak(b"CallMade(bytes32,uint256)"))
 _INVITATION_CHANGED = bytes(keccak(b"InvitationChanged(address,address,uint8)"))
 _VOTED = bytes(keccak(b"Voted(bytes32,address,address,bytes)"))
@@ -94,7 +101,7 @@ def _voted_call(log: RawLog) -> ContractCall:
 
 
 def _voter(log: RawLog) -> Address:
-    return Address(to_checksum_address(log.topics[2][12:]))
+    return Address(to_checksum_address(log.topics[_VOTER_TOPIC][12:]))
 
 
 async def council_of(chain: RegistryChain) -> "Council | None":
@@ -220,17 +227,42 @@ class Council:
         """Returns the calls that have votes now, oldest first."""
         return await self._tallied(await self._recent_votes())
 
-    async def newest_tallies(self, per_voter: int) -> tuple[list[CallVotes], int]:
-        """Returns :meth:`tallies` for the calls of each organisation's newest votes, and how many more calls may have votes."""
-        votes = await self._recent_votes()
+    async def newest_tallies(self, per_voter: int) -> tuple[list[CallVotes], bool]:
+        """Returns :meth:`tallies` for the calls of each organisation's newest votes, and whether more calls may have votes."""
+        votes, has_unread = await self._newest_votes()
         newest_by_voter: dict[Address, set[bytes]] = {}
         for log in reversed(votes):
             calls = newest_by_voter.setdefault(_voter(log), set())
             if len(calls) < per_voter:
                 calls.add(log.topics[1])
         newest = {call for calls in newest_by_voter.values() for call in calls}
-        left_out = {log.topics[1] for log in votes} - newest
-        return await self._tallied([log for log in votes if log.topics[1] in newest]), len(left_out)
+        shown = [log for log in votes if log.topics[1] in newest]
+        return await self._tallied(shown), has_unread or len(shown) < len(votes)
+
+    async def _newest_votes(self) -> tuple[list[RawLog], bool]:
+        """Returns :meth:`_recent_votes` among each organisation's last ``VOTES_READ_MAX``, and whether one has cast so many."""
+        reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
+        newest = await reader.newest_block()
+        first = await reader.first_block_within(VOTE_S, self._chain.deploy_block, newest)
+        made = await PlainLogs(self._chain.endpoints, self.address, _CALL_MADE).between(first, newest)
+        made_in = {log.topics[1]: log.block for log in made}
+        voters = [abi_encode(["address"], [row.id]) for row in await self.organisations()]
+        left = dict.fromkeys(voters, VOTES_READ_MAX)
+        reader.only(_VOTER_TOPIC, left)
+        votes = []
+        async for log in reader.backwards(first, newest, first_blocks=FIRST_RANGE_BLOCKS):
+            voter = log.topics[_VOTER_TOPIC]
+            if voter not in left:
+                continue
+            if log.block > made_in.get(log.topics[1], -1):
+                votes.append(log)
+            left[voter] -= 1
+            if not left[voter]:
+                del left[voter]
+                if not left:
+                    break
+                reader.only(_VOTER_TOPIC, left)
+        return votes[::-1], len(left) < len(voters)
 
     async def _recent_votes(self) -> list[RawLog]:
         """Returns the votes of the last ``VOTE_S``, oldest first, without those before their call was last made."""
