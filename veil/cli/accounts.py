@@ -26,9 +26,6 @@ T = TypeVar("T")
 OPENED = "veil.opened"
 """A command's context has under this key the directory whose registry it has opened."""
 
-NAMES_WAIT_S = 5.0
-"""After this time a command prints accounts without their names."""
-
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,31}")
 
 
@@ -58,6 +55,7 @@ def names_in(text: str) -> dict[str, str]:
     accounts = accounts_in(text)
     if context is None or OPENED not in context.meta or not accounts:
         return {}
+    from veil.client.command_line.account_names import NAMES_WAIT_S
     from veil.cluster.chain.organisations.accounts import names_for
 
     try:

@@ -19,6 +19,8 @@ import click
 
 from veil import __version__
 from veil.base.output import screen
+from veil.base.output.account_names import accounts_in, with_names
+from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.groups import CommandGroup
 from veil.client.command_line.output import print_error
 from veil.errors import ConfigInvalid, VeilError
@@ -134,6 +136,17 @@ def _module_of(name: str) -> str | None:
     return None
 
 
+def _add_names(error: VeilError, connection: NodeConnection) -> None:
+    """Puts organisations' names beside the accounts of the error that ends a command, from its registry or its node."""
+    text = f"{error.message} {error.hint}"
+    if accounts_in(text):
+        from veil.cli.accounts import names_in
+
+        names = names_in(text) or connection.names_in(text)
+        error.message = with_names(error.message, names)
+        error.hint = with_names(error.hint, names)
+
+
 class Commands(CommandGroup):
     """Imports a command when it is used. The command has the name of its module."""
 
@@ -156,6 +169,7 @@ class Commands(CommandGroup):
         except VeilError as error:
             if ctx.obj is not None:
                 error.hint = ctx.obj.hint_for(error)
+                _add_names(error, ctx.obj)
             raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -174,8 +188,6 @@ class Commands(CommandGroup):
 @click.pass_context
 def veil(ctx: click.Context, kubeconfig: Path | None, context: str) -> None:
     """Run containers on machines that do not trust each other, placed under encryption."""
-    from veil.client.command_line.connection import NodeConnection
-
     ctx.obj = NodeConnection(kubeconfig, context)
 
 

@@ -92,6 +92,10 @@ async def test_every_command_takes_a_name_for_an_account_and_shows_it(members: M
                 shown += 1
     assert shown >= 6
 
+    for line in ("namespace rights grant project gamma view", "namespace rights revoke project beta view"):
+        code, _, err = await place.veil(*line.split(), "--dir", str(place.home), *members.key("beta"))
+        assert (code, f"{beta.lower()} (beta)" in err) == (1, True), err
+
 
 def test_fields_are_printed_outside_an_event_loop() -> None:
     """Their names are looked up in a loop of their own."""

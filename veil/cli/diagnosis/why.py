@@ -96,7 +96,8 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
         diagnoses.sort(key=_needs_the_user, reverse=True)
-        click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
+        text = "\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses)
+        click.echo(connection.named(in_namespace(text, namespace)))
 
 
 def _of_reason(reason: str) -> Diagnosis:

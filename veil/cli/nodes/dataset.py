@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from veil.cli.account_names import named_lines
+from veil.base.output.account_names import with_names
 from veil.cli.accounts import is_name, organisation_called
 from veil.cli.registry.administration import directory_option
 from veil.client.command_line.groups import CommandGroup
@@ -54,7 +54,8 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     links.
     """
     from veil.base.settings.loading import load_settings
-    from veil.client.blocking import BlockingClient, unix_config
+    from veil.client.blocking import unix_config
+    from veil.client.command_line.account_names import names_at
     from veil.features.overview.datasets import site_listing
     from veil.host.datasets.listing import listing_lines
 
@@ -63,8 +64,8 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     if output:
         click.echo(dump({"datasets": listings}, output))
     elif listings:
-        with BlockingClient(unix_config(directory / "api.sock")) as client:
-            click.echo(named_lines(client, ["\n\n".join("\n".join(listing_lines(listing)) for listing in listings)]))
+        text = "\n\n".join("\n".join(listing_lines(listing)) for listing in listings)
+        click.echo(with_names(text, names_at(unix_config(directory / "api.sock"))))
     else:
         click.echo(f"this node has no datasets: name them in {files.rules}", err=True)
 

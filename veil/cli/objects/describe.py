@@ -1,13 +1,12 @@
 """Implements `veil describe`, which prints objects for people: their spec, status, conditions, instances and events."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from veil.base.output.printable import printable
 from veil.base.types import ObjectMeta, metadata_of
-from veil.cli.account_names import named_lines
 from veil.cli.completion_words import objects
 from veil.client.command_line.connection import NodeConnection, is_bare_name, names_of, namespace_option
 from veil.client.command_line.examples import examples
@@ -19,6 +18,9 @@ if TYPE_CHECKING:
 
 _HIDDEN_PREFIXES = ("kopf.", "kubectl.kubernetes.io/")
 """Annotations with these prefixes are for programs, and are not printed."""
+
+_USERS_VALUES = ("Labels:", "Annotations:", "  template:", "  jobTemplate:", "  workload:", "  data:")
+"""These lines begin what a user gave to programs. An account in it is printed as it is."""
 
 
 @click.command(
@@ -45,9 +47,16 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
             names = [name] if name else [item["metadata"]["name"] for item in client.list(resource, where)["items"]]
             live_objects += [(resource, client.get(resource, object_name, where)) for object_name in names]
         for index, (resource, obj) in enumerate(live_objects):
-            lines = _description_lines(client, resource, obj)
-            # Other kinds have users' own values, which stay as they are; a Node has its organisation's name.
-            click.echo("\n" * bool(index) + (named_lines(client, lines) if obj["kind"] == "Namespace" else "\n".join(lines)))
+            lines = _with_names(connection, _description_lines(client, resource, obj))
+            click.echo("\n" * bool(index) + "\n".join(lines))
+
+
+def _with_names(connection: NodeConnection, lines: Iterable[str]) -> Iterator[str]:
+    is_users = False
+    for line in lines:
+        if not line.startswith("   "):
+            is_users = line.startswith(_USERS_VALUES)
+        yield line if is_users else connection.named(line)
 
 
 def _description_lines(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:

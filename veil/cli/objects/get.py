@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
+from veil.base.output.account_names import accounts_in
 from veil.cli.completion_words import objects
 from veil.client.command_line.connection import NodeConnection, names_of, namespace_option, refuse_beside_names, selector_option
 from veil.client.command_line.examples import examples
@@ -90,10 +91,10 @@ def get(
                 for change in client.watch(resource, where, since="", labels=selector, fields=_by_name(name) or fields):
                     click.echo(_formatted(resource, change.object, str(output)))
             return
-        since, table_count = _tables(client, targets, query, output == "wide", all_namespaces, no_headers)
+        since, table_count = _tables(connection, client, targets, query, output == "wide", all_namespaces, no_headers)
         if watch:
             is_header_done = bool(table_count) or no_headers
-            _follow(client, targets[0], query, since, output == "wide", all_namespaces, is_header_done)
+            _follow(connection, client, targets[0], query, since, output == "wide", all_namespaces, is_header_done)
 
 
 class ObjectQuery(NamedTuple):
@@ -159,6 +160,7 @@ def _dumped(value: Any, output: str) -> str:
 
 
 def _tables(
+    connection: NodeConnection,
     client: "BlockingClient",
     wanted: "list[tuple[Resource, str]]",
     query: ObjectQuery,
@@ -184,7 +186,7 @@ def _tables(
         header, rows = table_rows(table, wide=wide, namespaces=all_namespaces and resource.namespaced)
         if not rows:
             continue
-        lines = columns(header, rows)
+        lines = _named_columns(connection, header, rows)
         click.echo("\n" * bool(table_count) + "\n".join(lines[1:] if no_headers else lines))
         table_count += 1
     if not table_count:
@@ -199,6 +201,7 @@ def _tables(
 
 
 def _follow(
+    connection: NodeConnection,
     client: "BlockingClient",
     wanted: "tuple[Resource, str]",
     query: ObjectQuery,
@@ -212,11 +215,25 @@ def _follow(
     for change in client.watch(resource, query.namespace, since=since, labels=query.labels, fields=fields, table=True):
         header, rows = table_rows(change.object, wide=wide, namespaces=all_namespaces and resource.namespaced)
         note = "   (deleted)" if change.type == "DELETED" else ""
-        lines = columns(header, rows)
+        lines = _named_columns(connection, header, rows)
         if not is_header_done:
             click.echo(lines[0])
             is_header_done = True
         click.echo(lines[1] + note)
+
+
+def _named_columns(connection: NodeConnection, header: list[str], rows: list[list[Any]]) -> list[str]:
+    """Returns a table's lines. A sentence gets names beside its accounts; other cells' names go last, so that no field moves."""
+    named_rows = []
+    organisations = []
+    for row in rows:
+        named_rows.append([connection.named(cell) if isinstance(cell, str) and " " in cell else cell for cell in row])
+        words = " ".join(str(cell) for cell in row if " " not in str(cell) and "ORGANISATION" not in header)
+        names = connection.names_in(words)
+        organisations.append(",".join(sorted({names[account] for account in accounts_in(words) if account in names})))
+    if not any(organisations):
+        return columns(header, named_rows)
+    return columns([*header, "ORGANISATION"], [[*row, name] for row, name in zip(named_rows, organisations, strict=True)])
 
 
 def _full_name(obj: dict[str, Any]) -> tuple[str, str]:

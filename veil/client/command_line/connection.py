@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from veil.base.output.account_names import accounts_in, with_names
+
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kubeconfig import KubeConfig
@@ -25,6 +27,7 @@ class NodeConnection:
         self._warned: set[str] = set()
         self._warned_lock = Lock()
         self._given_namespace = ""
+        self._names: dict[str, str] | None = None
 
     @property
     def path(self) -> Path:
@@ -46,6 +49,20 @@ class NodeConnection:
         from veil.client.command_line.command_client import CommandClient
 
         return CommandClient(self.config(), warn=self._warn)
+
+    def names_in(self, text: str) -> dict[str, str]:
+        """Returns the names for the accounts in ``text``. It asks the node once, and only if the command uses a node."""
+        if self._config is None or not accounts_in(text):
+            return {}
+        if self._names is None:
+            from veil.client.command_line.account_names import names_at
+
+            self._names = names_at(self._config)
+        return self._names
+
+    def named(self, text: str) -> str:
+        """Returns ``text`` with the organisation's name beside each account that has one."""
+        return with_names(text, self.names_in(text))
 
     def _warn(self, text: str) -> None:
         """Prints a warning of the node once, even if the node repeats it for many objects."""

@@ -6,7 +6,7 @@ Colours and progress are for terminals only; what is piped is plain.
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 import click
 
@@ -28,19 +28,32 @@ _BAD = {
 _WAITING = {"Pending", "Creating", "Terminating", "Unknown", "Leaving", "Cordoned"}
 
 
+@runtime_checkable
+class _KnowsNames(Protocol):
+    """Describes a command's connection to its node, which imports this module."""
+
+    def named(self, text: str) -> str: ...
+
+
 def print_error(error: VeilError) -> None:
     """Prints ``error: …`` and ``hint: …`` on standard error. Each error of a manifest gets its own line."""
     texts = [str(item) for item in error.errors] if isinstance(error, ManifestInvalid) else [error.message]
     label = click.style("error:", fg="red", bold=True)
     for text in texts:
-        click.echo(f"{label} {indented(text)}", err=True)
+        click.echo(f"{label} {indented(_named(text))}", err=True)
     if error.hint:
-        click.echo(f"{click.style('hint:', fg='cyan')} {indented(error.hint)}", err=True)
+        click.echo(f"{click.style('hint:', fg='cyan')} {indented(_named(error.hint))}", err=True)
 
 
 def print_warning(text: str) -> None:
     """Prints ``warning: …`` on standard error."""
-    click.echo(f"{click.style('warning:', fg='yellow')} {indented(text)}", err=True)
+    click.echo(f"{click.style('warning:', fg='yellow')} {indented(_named(text))}", err=True)
+
+
+def _named(text: str) -> str:
+    """Returns ``text`` with the names of organisations that the running command's node knows."""
+    context = click.get_current_context(silent=True)
+    return context.obj.named(text) if context and isinstance(context.obj, _KnowsNames) else text
 
 
 def columns(header: Sequence[str], rows: Sequence[Sequence[Any]], *, indent: str = "") -> list[str]:
