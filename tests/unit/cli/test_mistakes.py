@@ -52,7 +52,7 @@ def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
         ("exec web ls -l", "`veil exec NAME -- COMMAND -l`"),
         ("registry deploy --rpc 127.0.0.1:0", "--rpc needs URLs"),
         ("registry deploy --rpc ,", "--rpc needs URLs"),
-        ("node approve node-2 --dir none", "the ID that `veil node register` printed"),
+        ("node approve node-2 --dir none", "ask the node's operator for its peer ID"),
     ],
 )
 async def test_a_slip_is_answered_with_what_was_meant(veil: Veil, line: str, said: str) -> None:

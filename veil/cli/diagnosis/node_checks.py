@@ -29,17 +29,18 @@ ADVICE = {
     "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "
     "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Until then others relay",
     "KeysReady": "start members that have the epoch's blobs; if there is no epoch, `veil status` names the founders "
-    "that it waits for, or an administrator holds a key ceremony. Until the first epoch, workloads run only on their owner's "
-    "nodes, and only from least version 0.10.0",
-    "KeyHolders": "rotate the keys with another committee (docs/how-to/hold-a-ceremony.md): with fewer holders a wrong "
-    "decryption goes unnoticed, and below the threshold nothing is placed on other organisations' nodes",
+    "that it waits for, or outside a founded cluster an administrator holds a key ceremony. Until the first epoch, workloads run "
+    "only on their owner's nodes, and only from least version 0.10.0",
+    "KeyHolders": "rotate the keys with another committee (docs/how-to/hold-a-ceremony.md), which the nodes of a founded "
+    "cluster do by themselves once a holder has left: with fewer holders a wrong decryption goes unnoticed, and below the "
+    "threshold nothing is placed on other organisations' nodes",
     "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
     "BudgetLeft": "rotate the keys soon, unless KeysRenewed shows a renewal (docs/how-to/rotate-keys.md): once they are spent, "
     "nothing is placed on other organisations' nodes",
     "ViewComplete": "start the nodes that it names, or remove those that are gone for good. If it names this node or the chain, "
     "see docs/internals/storage.md",
-    "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",
+    "LimitsKept": "if you disagree, have a vote or an administrator set it back, or leave before then: `veil node leave`",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
     "NotRolledBack": "take back again what you took back since, then delete rolled-back.log in the node's directory: "
     "docs/how-to/look-after-a-node.md#if-a-machine-was-rolled-back",
@@ -82,9 +83,10 @@ ADVICE_BY_REASON = {
     "EvaluatorAway": "wait; if it stays so, see the node's log for what the evaluator printed: it needs memory",
     "EpochNotAccepted": "ask the ceremony's dealers for the digest. If it is another, agree to nothing and warn the other "
     "operators (docs/how-to/hold-a-ceremony.md)",
-    "NoNotice": "update all nodes, then have an administrator run `veil policy set --least-version 0.8.0 --notice-s 259200`",
+    "NoNotice": "update all nodes, then have a vote or an administrator run "
+    "`veil policy set --least-version 0.8.0 --notice-s 259200`",
     "RenewalWaits": "do what the message says, or call the operator that it names; the renewal then goes on by itself",
-    "KeyAdminNeeded": "have a holder of KEY_ADMIN run the command in the message",
+    "KeyAdminNeeded": "have a vote or a holder of KEY_ADMIN run the command in the message",
     "RenewalStopped": "settle the cause, then run `veil key renewal on` again or hold a ceremony (docs/how-to/rotate-keys.md)",
     "EpochMissing": "see KeysReady",
     "NotPublished": HOW_TO_BE_DIALLED,

@@ -39,6 +39,11 @@ RESULTS = "Results"
 
 MEND_FIRST = "Further replicas wait for those that do not run. Mend these, or go back with `veil rollout undo`."
 
+NEEDS_NEW_KEYS = (
+    "A committee member has left the cluster, so it needs new keys. `veil why keys` says whether the nodes make them, as in a "
+    "founded cluster. Otherwise rotate the keys with another committee (docs/how-to/hold-a-ceremony.md)."
+)
+
 
 class Diagnosis(NamedTuple):
     """Says why ``subjects`` (names of one kind) are as they are. ``notes`` are public facts about the surroundings."""
@@ -430,11 +435,9 @@ def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> li
 
 def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:
     """Adds :func:`node_notes`. If the committee is short of a member that has left, the advice is a rotation."""
-    from veil.cli.diagnosis.node_checks import ADVICE
-
     has_left = any(find_condition(node, "KeyHolders").get("status") == "False" for node in nodes)
     rotate = has_left and diagnosis.cause in (Cause.QUORUM_MISSING, Cause.DECRYPTION_UNCHECKED)
-    todo = f"A committee member has left the cluster, so {ADVICE['KeyHolders']}." if rotate else ""
+    todo = NEEDS_NEW_KEYS if rotate else ""
     return diagnosis._replace(notes=tuple(node_notes(nodes)), todo=todo)
 
 
@@ -549,7 +552,7 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
             yield f"{node['metadata']['name']} is operated by {status.get('organisationName') or status.get('operator')}"
     yield "a node with a share (`veil lend 50%`) needs no permission, and hides its load"
     yield f"an operator permits it with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, or for all with {LEAVE_LABEL}={GIVEN}"
-    yield f"an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY {owner}"
+    yield f"a vote or an administrator permits it on all nodes: `veil registry role grant ASK_FREELY {owner}`"
 
 
 def label_notes(selector: dict[str, str], nodes: list[Obj], affinity: Sequence[Obj] = ()) -> Iterator[str]:
@@ -585,7 +588,7 @@ def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
     for node in nodes:
         status = node.get("status") or {}
         if status.get("phase") == "Active" and status.get("labelsVouchedBy", "") in ("", status.get("operator")):
-            yield f"no administrator vouches for the labels of {node['metadata']['name']}"
+            yield f"no vote or administrator vouches for the labels of {node['metadata']['name']}"
 
 
 def mark_notes(nodes: list[Obj]) -> Iterator[str]:

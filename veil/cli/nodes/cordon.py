@@ -31,7 +31,7 @@ def keystore_option(function: F) -> F:
 @optional_directory_option
 @click.pass_obj
 def cordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
-    """Keep new replicas off NODE. Its present replicas stay. The node's operator or an administrator may do this."""
+    """Keep new replicas off NODE. Its present replicas stay. The node's operator, a vote or an administrator may do this."""
     _set(connection, node, keystore, directory, cordoned=True)
 
 

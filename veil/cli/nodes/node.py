@@ -187,7 +187,10 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
 @keystore_option
 @directory_option
 def approve(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Make the node PEER a member. Only an administrator may do this. The command verifies the node's proof first."""
+    """Make the node PEER a member. Only an administrator may do this. The command verifies the node's proof first.
+
+    A founded cluster admits a machine with `veil invite` and `veil approve`.
+    """
     show(asyncio.run(_approve(peer, keystore, directory)), output, "it is a member")
 
 
@@ -207,7 +210,7 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
         return await registered(chain, peer)
 
 
-@node.command(short_help="remove a node, as administrator")
+@node.command(short_help="remove a node, by a vote or as administrator")
 @click.argument("peer", type=PEER)
 @force_option
 @output_option
@@ -320,7 +323,7 @@ async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_
         sender = sender_of(chain) or row.operator
         if await chain.read("paused") or (sender != row.operator and not await chain.has_role("NODE_ADMIN", sender)):
             raise Conflict(
-                "only the operator or an administrator can drain the node, and not during a pause",
+                "only the operator, a vote or an administrator can drain the node, and not during a pause",
                 hint="add --now to leave undrained",
             )
         await chain.set_node_status(row.peer, NodeStatus.CORDONED)
@@ -328,14 +331,14 @@ async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_
         await asyncio.to_thread(before_leave.wait_until_empty, directory, row.name, limit_s)
 
 
-@node.command(short_help="confirm a node's labels, as administrator")
+@node.command(short_help="confirm a node's labels")
 @click.argument("peer", type=PEER)
 @click.option("--no-more", is_flag=True, help="stop vouching for the labels")
 @output_option
 @keystore_option
 @directory_option
 def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Vouch for the labels that the node PEER has now. Only an administrator may do this.
+    """Vouch for the labels that the node PEER has now. That takes a vote, or an administrator.
 
     From then on the node's labels count only while they are exactly these. The host name is exempt.
     """

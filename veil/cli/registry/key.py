@@ -406,7 +406,8 @@ def public(file: Path, directory: Path) -> None:
 
     keys = asyncio.run(read())
     if not keys:
-        raise NotFound("the registry has no key epoch", hint="its administrator holds a key ceremony first")
+        hint = "in a founded cluster, see `veil status`; elsewhere an administrator holds a key ceremony first"
+        raise NotFound("the registry has no key epoch", hint=hint)
     with replacing(file, mode=ORDINARY_MODE) as stream:
         stream.writelines(keys.values())
     for epoch, content in keys.items():

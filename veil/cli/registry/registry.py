@@ -329,7 +329,8 @@ def upgrade(
     if fields["state"] == "Scheduled":
         click.echo(f"after the delay, run `veil registry execute {fields['operation']} --dir …`", err=True)
     elif fields["state"] == "Deployed":
-        click.echo(f"a proposer schedules it: `veil registry upgrade --code {fields['implementation']} --dir …`", err=True)
+        command = f"veil registry upgrade --code {fields['implementation']} --dir …"
+        click.echo(f"a vote or a proposer schedules it: `{command}`", err=True)
 
 
 async def _warn_of_superseded(chain: "RegistryChain", near_block: int) -> None:

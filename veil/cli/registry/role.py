@@ -72,7 +72,7 @@ def list_(output: str, directory: Path) -> None:
 @keystore_option
 @directory_option
 def grant(name: str, account: "Address", execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Give ROLE to ACCOUNT. An administrator of that role may do this, or the timelock."""
+    """Give ROLE to ACCOUNT. An administrator of that role may do this, or the timelock. In a founded cluster it is a vote."""
     show_change(asyncio.run(_change(name, account, True, execute, keystore, directory)), output)
 
 
@@ -91,7 +91,7 @@ def revoke(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock.
+    """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock. In a founded cluster it is a vote.
 
     An organisation's name stands for its one account that holds ROLE.
     """

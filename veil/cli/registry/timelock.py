@@ -44,7 +44,10 @@ def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
         click.echo(json.dumps(fields, indent=2))
         return
     print_fields(fields)
-    click.echo("a guardian's pause ends by itself after three days; an administrator's needs `veil registry unpause`", err=True)
+    click.echo(
+        "a guardian's pause ends by itself after three days; that of a vote or an administrator needs `veil registry unpause`",
+        err=True,
+    )
 
 
 @click.command(short_help="end a pause early")

@@ -60,7 +60,7 @@ class _Peer(click.ParamType["PeerId"]):
         except (VeilError, ValueError) as error:
             raise ConfigInvalid(
                 f"{value!r} is not a peer ID (12D3KooW…). A name is not enough here, because each node chooses its own",
-                hint="ask the node's operator for the ID that `veil node register` printed; `veil get nodes -o json` has all IDs",
+                hint="ask the node's operator for its peer ID; `veil get nodes -o json` has all IDs",
             ) from error
 
 

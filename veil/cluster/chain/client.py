@@ -96,7 +96,7 @@ class RegistryChain(OrganisationsClient):
         if code.value(str) == "0x":
             raise ConfigInvalid(
                 f"there is no contract at {self.registry} on chain {self._chain_id}",
-                hint="check VEIL_CONTRACT_ADDRESS and the RPC endpoint, or deploy with `veil registry deploy`",
+                hint="check VEIL_CONTRACT_ADDRESS and the RPC endpoint, or outside a founded cluster run `veil registry deploy`",
             )
         self._applying.takes_many = _has_function(batch_answer)
         self.cluster = cluster_id(self._chain_id, self.registry)

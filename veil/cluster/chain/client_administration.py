@@ -345,7 +345,7 @@ def _address_or_none(account: str | None) -> Address | None:
 def too_old(what: str) -> Conflict:
     return Conflict(
         f"the registry's code is from an earlier release, which cannot {what}",
-        hint="ask an administrator to run `veil registry upgrade`",
+        hint="run `veil registry upgrade`, by a vote or as an administrator",
     )
 
 

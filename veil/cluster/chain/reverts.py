@@ -94,7 +94,7 @@ _MEANINGS: dict[str, Meaning] = {
     "NodeExists": Meaning(
         AlreadyExists,
         "node {0} is already registered",
-        "against a squatter, an administrator runs `veil node reassign PEER ACCOUNT`",
+        "use a new peer key. Outside a founded cluster, an administrator can run `veil node reassign PEER ACCOUNT`",
     ),
     "AlreadyAnchored": Meaning(AlreadyExists, "assignment {0} is already anchored", "it needs no second note"),
     "UnknownNode": Meaning(NotFound, "node {0} is not registered", "register it first"),
@@ -102,7 +102,9 @@ _MEANINGS: dict[str, Meaning] = {
     "NamespaceMissing": Meaning(NotFound, "namespace {0} does not exist", "create the Namespace first"),
     "NotWriter": Meaning(Forbidden, "{1} has no such right in namespace {0}", _GRANT_HINT),
     "NotOperator": Meaning(Forbidden, "{1} does not operate node {0}", _WRONG_ACCOUNT_HINT),
-    "NotMember": Meaning(Forbidden, "{0} operates no Active node", "register a node and have it approved"),
+    "NotMember": Meaning(
+        Forbidden, "{0} operates no Active node", "join with an invitation, or register a node and have it approved"
+    ),
     "TooFewSigners": Meaning(Forbidden, "{0} operators signed, {1} are needed", "collect more signatures"),
     "SignersNotAscending": Meaning(Forbidden, "the signature of {0} counts twice or is out of order", "one per operator"),
     "SameOrganisation": Meaning(
@@ -160,7 +162,9 @@ _MEANINGS: dict[str, Meaning] = {
     "NotInviter": Meaning(Forbidden, "the organisation of {1} did not make invitation {0}", "ask the inviter"),
     "NotSignedBy": Meaning(Forbidden, "{0} has not signed this request for this invitation", "ask for a new invitation"),
     "AnotherRequest": Meaning(Conflict, "invitation {0} has another request", "look at the invitation again"),
-    "EnforcedPause": Meaning(Refused, "the registry is paused", "a guardian's pause ends by itself; an administrator can end it"),
+    "EnforcedPause": Meaning(
+        Refused, "the registry is paused", "a guardian's pause ends by itself; a vote or an administrator can end it"
+    ),
 }
 
 

@@ -60,7 +60,7 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
     if not await is_released(chain, address):
         raise Untrusted(
             f"the code at {address} differs from this release's code",
-            hint="ask the administrator that deployed it which version it is",
+            hint="ask the party that deployed it which version it is",
         )
 
 
@@ -126,7 +126,7 @@ class ChannelContract:
         if not self._has_known_code:
             raise Untrusted(
                 f"the policy names {self._address} as the state channel, and no release has its code: this node sends it nothing",
-                hint="an administrator makes a channel with `veil registry channel`",
+                hint="`veil registry channel` makes a channel, and prints the next steps",
             )
         await self._chain.sender.send(self._address, calldata(function, *args, artifact=ARTIFACT))
 

@@ -17,7 +17,7 @@ from veil.model.manifest.schemas import API_VERSION
 from veil.model.rollout.instance import desired_of
 from veil.model.rollout.names import RUNS_ON, TEMPLATE_GENERATION
 from veil.model.wire.codec import sha256
-from veil.model.wire.compatibility import TASK_POOLS, ReleaseFeature
+from veil.model.wire.compatibility import TASK_POOLS, ReleaseFeature, least_version_hint
 from veil.model.wire.peers.tasks import GENERATIONS
 from veil.secrecy.objects.canonical import Admitted
 from veil.secrecy.objects.metadata.finalizers import client_finalizers, deletion_grace_s, finalizers_of
@@ -123,9 +123,7 @@ class TaskWriter:
         if parts.kind != "Workload":
             return ""
         if POOL in spec["template"] and not self._node.has_pools():
-            hint = (
-                f"ask an administrator to run `veil policy set --least-version {TASK_POOLS.version}` once all nodes are updated"
-            )
+            hint = least_version_hint(TASK_POOLS.version)
             raise Forbidden("older nodes of this cluster cannot hold the slots of a TaskPool", hint=hint)
         if live is not None:
             return _unchanged_pool(live, spec) if is_task(live) else ""

@@ -95,3 +95,8 @@ DIVIDED_POWER = ReleaseFeature((0, 10, 0))  # up to three machines of an organis
 OWN_CHAIN_KEYS = ReleaseFeature((0, 10, 0))  # CometBFT connects with a key of its own, and does not get the peer key
 RESTRICTIONS = ReleaseFeature((0, 10, 0))  # an owner narrows a Namespace's lists while the chain stands
 WORK_AT_HOME = ReleaseFeature((0, 10, 0))  # the owner's nodes get offers without a round, and keys from home nodes
+
+
+def least_version_hint(version: str) -> str:
+    """Returns the next step for a user who needs a feature of ``version``."""
+    return f"once all nodes are updated, run `veil policy set --least-version {version}`, by a vote or as an administrator"

@@ -38,8 +38,9 @@ It has 256 bytes more, because CBOR writes the length of a shorter filler in few
 
 def least_version_hint() -> str:
     """Returns the next step for a user whose cluster still writes the released forms."""
-    version = _first_extensible_version()
-    return f"ask an administrator to run `veil policy set --least-version {version}` once all nodes are updated"
+    from veil.model.wire import compatibility
+
+    return compatibility.least_version_hint(_first_extensible_version())
 
 
 def _first_extensible_version() -> str:

@@ -30,7 +30,7 @@ def check_registration(projection: Projection, peer: PeerId, operator: Address) 
     """Checks that the registry has ``peer`` as a member that ``operator`` operates."""
     row = projection.node(peer)
     if row is None:
-        return "the registry does not have this peer: `veil node register`"
+        return "the registry does not have this peer: `veil node register`, or in a founded cluster `veil join`"
     if row.operator != operator and row.status != "Gone":
         return ConditionVerdict(False, "OtherOperator", f"its operator is {row.operator}, but it signs as {operator}")
     if not row.proven:
@@ -65,7 +65,7 @@ def check_limits_kept(projection: Projection) -> ConditionVerdict:
         return ConditionVerdict(False, "WeakeningAnnounced", "; ".join(waiting[:ANNOUNCEMENTS_SHOWN]) + more)
     if waits_s := notice_s(projection.policy()):
         return ConditionVerdict(True, "NoneAnnounced", f"a weaker limit would wait {waits_s / 3600:g} hours")
-    return ConditionVerdict(True, "NoNotice", "an administrator can weaken the policy's limits at once")
+    return ConditionVerdict(True, "NoNotice", "a change of the policy can weaken its limits at once")
 
 
 def check_finality(level: str, missing: Container[str]) -> str:

@@ -247,10 +247,10 @@ def _check_description(epoch: KeyEpoch, row: EpochRow) -> None:
     if epoch.epoch != row.epoch or len(epoch.shares) != len(epoch.committee):
         raise Untrusted(
             f"what the chain names as epoch {row.epoch} is another epoch, or does not have one share for each member",
-            hint="ask an administrator of the cluster to publish a new epoch",
+            hint="have a vote or an administrator publish a new epoch",
         )
     if epoch.mode == "designated" and (len(epoch.committee), epoch.threshold) != (1, 1):
         raise Untrusted(
             f"epoch {epoch.epoch} is marked as designated but has {len(epoch.committee)} members",
-            hint="ask an administrator of the cluster to publish a new epoch",
+            hint="have a vote or an administrator publish a new epoch",
         )

@@ -7,7 +7,7 @@ from veil.cluster.channel.remarks import remark
 from veil.errors import Forbidden
 from veil.host.runtime.images.namespace_images import NamespaceImages
 from veil.host.runtime.images.reference import parse_reference
-from veil.model.wire.compatibility import HOME_IMAGES
+from veil.model.wire.compatibility import HOME_IMAGES, least_version_hint
 from veil.model.wire.needs import FROM_HOME
 from veil.model.wire.objects import namespace_id
 from veil.node.parts.viewpoint import Viewpoint
@@ -26,6 +26,6 @@ def home_images(directory: Path, viewpoint: Viewpoint, namespace: str, template:
         remark(f"the loaded image {min(digests)} is not used: load it at a home node of the organisation that owns {namespace}")
         return {}
     if digests and not HOME_IMAGES.is_in(viewpoint.view.policy().least_version):
-        hint = f"ask an administrator to run `veil policy set --least-version {HOME_IMAGES.version}` once all nodes are updated"
+        hint = least_version_hint(HOME_IMAGES.version)
         raise Forbidden(f"older nodes of this cluster cannot fetch the image {min(digests)} from its home node", hint=hint)
     return digests

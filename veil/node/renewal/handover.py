@@ -90,7 +90,7 @@ class EpochHandover:
     async def _write(
         self, epoch_digest: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]
     ) -> ConditionVerdict:
-        by_hand = f"a holder of KEY_ADMIN runs {command}"
+        by_hand = f"a vote or a holder of KEY_ADMIN runs {command}"
         now_s = self._member.clock.monotonic_s()
         if not (writers := self._writes.writers()):
             return verdicts.needs_administrator(f"no node's account may {verb} it: {by_hand}")

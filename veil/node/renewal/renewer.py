@@ -245,8 +245,9 @@ class KeyRenewer:
             if self._seats and not self._are_members(decode_epoch(await self._member.mesh.get(prepared.digest)).committee):
                 return await self._handover.withdraw(prepared)
             return verdicts.needs_administrator(
-                "it is published, and this node does not know it as the planned one. If the operators agree to it, a holder of "
-                f"KEY_ADMIN runs `veil key activate {prepared.epoch}`, and otherwise `veil key retire {prepared.epoch}`"
+                "it is published, and this node does not know it as the planned one. If the operators agree to it, "
+                f"a vote or a holder of KEY_ADMIN runs `veil key activate {prepared.epoch}`, "
+                f"and otherwise `veil key retire {prepared.epoch}`"
             )
         if prepared:
             return await self._handover.activate(statuses, made)

@@ -63,7 +63,7 @@ def circuits_named(epoch: KeyEpoch) -> tuple[CircuitSpec, ...]:
         CircuitSpec(circuit.profile, circuit.shape, circuit.candidates, circuit.marks, circuit.exact)
         for circuit in epoch.circuits
     )
-    hint = "update Veil, or ask an administrator of the cluster to publish a new epoch"
+    hint = "update Veil, or have a vote or an administrator publish a new epoch"
     if not specs or [spec.name for spec in specs] != [circuit.name for circuit in epoch.circuits]:
         raise Untrusted(f"epoch {epoch.epoch} names no circuit, or gives one the name of another", hint=hint)
     try:

@@ -86,7 +86,7 @@ class Enveloping:
             since = feature.version
             raise ManifestInvalid(
                 [FieldError("", f"the cluster allows nodes before {since}, which do not know {fields}")],
-                hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
+                hint=compatibility.least_version_hint(since),
             )
 
     def widens(self, before: Envelope, listed: Collection[bytes]) -> bool:

@@ -344,7 +344,7 @@ def test_nodes_that_nobody_vouches_for_are_named() -> None:
     nodes = [a_node("n1"), a_node("n2"), a_node("n3"), a_node("n4", "Cordoned")]
     for node, by in zip(nodes, ("0xadmin", "0xn2", "", ""), strict=True):
         node["status"] |= {"operator": f"0x{node['metadata']['name']}", **({"labelsVouchedBy": by} if by else {})}
-    assert list(vouch_notes(nodes)) == [f"no administrator vouches for the labels of {name}" for name in ("n2", "n3")]
+    assert list(vouch_notes(nodes)) == [f"no vote or administrator vouches for the labels of {name}" for name in ("n2", "n3")]
 
 
 def test_who_gives_leave_to_ask_few_nodes_is_named() -> None:
@@ -357,7 +357,7 @@ def test_who_gives_leave_to_ask_few_nodes_is_named() -> None:
     assert rest == [
         "a node with a share (`veil lend 50%`) needs no permission, and hides its load",
         "an operator permits it with VEIL_NODE_LABELS=veil.dev/ask-freely.0xn1=yes, or for all with veil.dev/ask-freely=yes",
-        "an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY 0xn1",
+        "a vote or an administrator permits it on all nodes: `veil registry role grant ASK_FREELY 0xn1`",
     ]
 
 

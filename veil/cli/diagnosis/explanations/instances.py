@@ -25,7 +25,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "ImageNotAllowed": (
         Cause.IMAGE,
         "The cluster's list of allowed images lacks this image, or pins its name to another digest.",
-        "Use an allowed image, or ask an administrator: `veil policy allow-image`, `veil policy pin-image`.",
+        "Use an allowed image, or have a vote or an administrator allow it: `veil policy allow-image`, `veil policy pin-image`.",
     ),
     "ImageNotSigned": (
         Cause.IMAGE,

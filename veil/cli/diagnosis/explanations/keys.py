@@ -18,7 +18,7 @@ RENEWAL: dict[str, tuple[Cause, str, str]] = {
     "KeyAdminNeeded": (
         Cause.EPOCH_ROTATING,
         "The next key epoch waits for a write to the registry that no node makes.",
-        "Have a holder of KEY_ADMIN run the command in the message.",
+        "Run the command in the message, by a vote or as a holder of KEY_ADMIN.",
     ),
     "RenewalStopped": (
         Cause.EPOCH_ROTATING,

@@ -55,20 +55,20 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "BudgetExhausted": (
         Cause.BUDGET_SPENT,
         "The decryptions that the key epoch allows are used up, in total or for these candidates.",
-        "Publish a new key epoch (`veil key`). Placement then continues automatically.",
+        "Placement continues with the next key epoch. `veil why keys` says whether the nodes make it, or who has to act.",
     ),
     "NamespaceLimit": (
         Cause.BUDGET_SPENT,
         "The namespace has used all decisions that the registry allows it in this key epoch.",
-        "Ask an administrator for a higher limit (`veil policy limit`), or wait for the next key epoch.",
+        "Have a vote or an administrator raise the limit (`veil policy limit`), or wait for the next key epoch.",
     ),
     "HourlyLimit": (
         Cause.BUDGET_SPENT,
         "The owner's organisation has used its allowance of replicas on other organisations' nodes. The allowance grows each "
         "hour, and adds up for a week. Accounts without an organisation share one.",
-        "Wait: Veil retries. Nodes that lend a fixed share (`veil lend`) allow far more. Or an administrator gives the "
-        "namespace's owner permission (`veil registry role grant ASK_FREELY ACCOUNT`), or raises the allowance of all "
-        "organisations (`veil policy set`).",
+        "Wait: Veil retries. Nodes that lend a fixed share (`veil lend`) allow far more. Or a vote or an administrator "
+        "gives the namespace's owner permission (`veil registry role grant ASK_FREELY ACCOUNT`), or raises the allowance "
+        "of all organisations (`veil policy set`).",
     ),
     "HeldElsewhere": (
         Cause.RUNTIME,
@@ -126,7 +126,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "PolicyUnreadable": (
         Cause.KEYS_MISSING,
         "The coordinator cannot read the cluster's policy, which names the circuits for placement.",
-        "Update Veil on the coordinator, or ask an administrator to set the policy again.",
+        "Update Veil on the coordinator, or have a vote or an administrator set the policy again.",
     ),
     "DecryptionUnchecked": (
         Cause.DECRYPTION_UNCHECKED,
@@ -137,8 +137,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     "DecryptionDisputed": (
         Cause.DECRYPTION_DISPUTED,
         "The committee's partial decryptions contradict each other, so a member gave a wrong one. Veil placed nothing with them.",
-        "The coordinator's log names the members that it asked. Bring more members back to identify the liar, or hold a new "
-        "key ceremony with another committee.",
+        "The coordinator's log names the members that it asked. Bring more members back to identify the liar, and have it "
+        "removed. `veil why keys` then says how the next keys are made.",
     ),
     "Placing": (Cause.IN_PROGRESS, "A placement round is open, or the replica waits for its turn.", WAIT),
     "Appending": (Cause.IN_PROGRESS, "A node has accepted it. The coordinator is writing the placement to the chain.", WAIT),

@@ -12,7 +12,7 @@ from veil.node.founding.report import awaited_founders
 _VOTED_ON = ("KeysRenewed", "LimitsKept", "SealedByDefault", "WorkAtHome", "registry", "update")
 """These checks name a role of the registry. Others can name the administrator of a Kubernetes cluster, who stays one."""
 
-_ROLE = re.compile(r"an administrator|the administrators|a holder of KEY_ADMIN|a proposer")
+_ROLE = re.compile(r"(?:a vote or )?(?:an administrator|the administrators|a holder of KEY_ADMIN|a proposer)")
 _MAJORITY = "a majority of the organisations"
 
 _RENEWAL = "the nodes make new keys by themselves; `veil why keys` says whether anybody has to act"

@@ -53,7 +53,7 @@ async def check_code(endpoints: Endpoints, code: Address) -> None:
     if not await _is_released(endpoints, code, extension):
         raise Untrusted(
             f"the code at {code} differs from this release's code",
-            hint="sign nothing: ask the administrator that deployed it which version it is",
+            hint="sign nothing: ask the party that deployed it which version it is",
         )
 
 

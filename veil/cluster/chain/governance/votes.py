@@ -165,7 +165,8 @@ async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Ti
     if governing.governor is None:
         raise NotFound(
             "this registry's timelock has no Governor, so there is no voting",
-            hint="`veil registry deploy --governor` deploys a registry with one",
+            hint="in a founded cluster see `veil organisation votes`; "
+            "elsewhere `veil registry deploy --governor` deploys a registry with one",
         )
     return governing.governor, governing.timelock
 

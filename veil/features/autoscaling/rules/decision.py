@@ -66,7 +66,7 @@ _HOURLY = ScalingVerdict(
     True,
     "HourlyLimit",
     "the hourly limit allows the namespace's autoscalers no more replicas now, and grows with time: "
-    "an administrator can raise it with `veil policy set --replicas-per-hour`",
+    "a vote or an administrator can raise it with `veil policy set --replicas-per-hour`",
 )
 
 

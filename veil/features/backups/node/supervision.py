@@ -188,7 +188,7 @@ class BackupSupervision:
             since = compatibility.BACKUPS.version
             raise Conflict(
                 f"the cluster allows nodes before {since}, which would start programs during a restore",
-                hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
+                hint=compatibility.least_version_hint(since),
             )
 
         async def copies_of(claim: BackedClaim) -> ClaimBackups:

@@ -24,9 +24,7 @@ VEIL = "Veil"
 _OWNERS = (deployments.OWNER, daemonsets.OWNER, statefulsets.OWNER, jobs.OWNER, bare_pods.OWNER)
 _OLD_BACKOFF_MAX = 1000
 _CHOOSE = f"set the annotation {CHOSEN_RULES}"
-_RAISE_LEAST_VERSION = (
-    f"ask an administrator to run `veil policy set --least-version {compatibility.POD_RULES.version}` once all nodes are updated"
-)
+_RAISE_LEAST_VERSION = compatibility.least_version_hint(compatibility.POD_RULES.version)
 
 
 def with_pod_rules(new: Obj, live: Obj | None, *, as_kubernetes: bool, are_known: bool) -> Obj:

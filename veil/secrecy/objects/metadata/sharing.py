@@ -102,8 +102,8 @@ class Sharing:
         if not (self._is_on or steering.notes):
             if affects_deletion or insists:
                 remark(
-                    "only this node has the annotations, and finalizers and ownerReferences have no effect, until an "
-                    f"administrator runs `veil policy set --least-version {SHARED_METADATA.version}`"
+                    "only this node has the annotations, and finalizers and ownerReferences have no effect, until a vote or "
+                    f"an administrator runs `veil policy set --least-version {SHARED_METADATA.version}`"
                 )
             return NotedEnvelope(envelope)
         if steering.notes and live and shown_digest(live["metadata"]) != steering.notes:

@@ -17,7 +17,7 @@ from veil.model.store.projection import Projection
 from veil.model.wire.aliases import NameKey, is_alias
 from veil.model.wire.claims import claim_name
 from veil.model.wire.codec import sha256
-from veil.model.wire.compatibility import HIDDEN_NAMES
+from veil.model.wire.compatibility import HIDDEN_NAMES, least_version_hint
 from veil.model.wire.objects import KINDS, Envelope, SealedName, namespace_id, object_id
 from veil.model.wire.policy import least_version_in
 from veil.model.wire.sealed import new_content_key
@@ -99,9 +99,7 @@ class Hiding:
         elif not HIDDEN_NAMES.is_in(least_version_in(self._projection.policy())):
             hides = False
             reason = f"the cluster allows nodes before {HIDDEN_NAMES.version}, which know no hidden names"
-            hint = (
-                f"ask an administrator to run `veil policy set --least-version {HIDDEN_NAMES.version}` once all nodes are updated"
-            )
+            hint = least_version_hint(HIDDEN_NAMES.version)
         else:
             return requested_mode != PUBLIC
         if requested_mode == (PUBLIC if hides else HIDDEN):
