@@ -308,7 +308,7 @@ CORE_SERVICE = Kind(
     anchored=True,
     columns=(
         Column("Type", "spec.type"),
-        Column("Cluster-IP", "spec.clusterIP", description="the address at which instances reach it, each on its own node"),
+        Column("Cluster-IP", "spec.clusterIP", description="the address at which Pods reach it, each on its own node"),
         Column(
             "External-IP",
             "addresses:status.loadBalancer.ingress",
@@ -326,7 +326,7 @@ ENDPOINTS = Kind(
     stored="Service",
     view=True,
     columns=(
-        Column("Endpoints", "subsets:subsets", description="where ready pods are reached from instances on this node"),
+        Column("Endpoints", "subsets:subsets", description="where this node's Pods reach the ready ones"),
         _AGE,
     ),
     categories=(),
@@ -338,7 +338,7 @@ ENDPOINTSLICE = Kind(
     columns=(
         Column("AddressType", "addressType"),
         Column("Ports", "ports:ports"),
-        Column("Endpoints", "endpoints:endpoints", description="where pods are reached from instances on this node"),
+        Column("Endpoints", "endpoints:endpoints", description="where this node's Pods reach them"),
         _AGE,
     ),
     categories=(),

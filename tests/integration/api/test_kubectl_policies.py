@@ -31,6 +31,6 @@ async def test_network_policies(served: FakeNode, kubectl: Run) -> None:
     assert "To Port: http/TCP" in described
     refused = await kubectl("apply", "-f", "-", stdin=FOREIGN)
     assert refused.code != 0
-    assert "whose instances never reach this one: remove it" in refused.err
+    assert "whose Pods never reach this one: remove it" in refused.err
     assert (await kubectl("delete", "netpol", "--all")).code == 0
     assert not served.store.list("NetworkPolicy")

@@ -47,14 +47,14 @@ async def test_some_commands_need_the_kind_and_say_so(veil: Veil, line: str) -> 
 
 @pytest.mark.usefixtures("hello")
 async def test_exec_takes_a_workload_s_name(veil: Veil) -> None:
-    assert "no instance of hello runs" in (await veil("exec", "hello", "--", "sh")).err
+    assert "no Pod of hello runs" in (await veil("exec", "hello", "--", "sh")).err
 
 
 @pytest.mark.parametrize("target", ["db-0", "pod/db-0"])
 async def test_a_pod_of_a_statefulset_is_found_by_its_number(veil: Veil, served: FakeNode, target: str) -> None:
     served.store.put(a_workload("db", ordered=True))
     served.store.put(an_instance("db-3-0"))
-    assert "Instance db-3-0" in (await veil("why", target)).out
+    assert "Pod db-3-0" in (await veil("why", target)).out
     assert "db-3-0 has no log yet" in (await veil("logs", target)).err
     assert (await veil("restart", target)).out == "instance.veil.dev/db-3-0 is restarting\n"
     assert await asyncio.to_thread(running_instance, NodeConnection(None, ""), target, "default") == "db-3-0"
@@ -103,3 +103,10 @@ async def test_policy_and_keys_are_read_from_the_node_without_a_directory(
     for number, phase in ((10, "Next"), (9, "Active")):
         served.store.put(key_epoch(number, phase, None))
     assert (await veil("key", "list")).out.split() == ["EPOCH", "STATE", "9", "Active", "10", "Prepared"]
+
+
+async def test_why_names_the_kind_that_kubectl_shows(veil: Veil, served: FakeNode) -> None:
+    served.store.put(a_workload("web"))
+    for target, kind in (("web", "Deployment"), ("deployment/web", "Deployment"), ("workload/web", "Workload")):
+        assert (await veil("why", target)).out.startswith(f"{kind} web (namespace default)")
+    assert '"kind": "Workload"' in (await veil("why", "web", "-o", "json")).out

@@ -210,9 +210,9 @@ async def test_logs_of_an_instance_and_of_all_replicas(veil: Veil, served: FakeN
     assert served.logs.asked[-1][1].since_s == 120.0
     selected = await veil("logs", "-l", "veil.dev/workload=hello", "--tail=1")
     assert selected.out == "[hello-1-0] line 0b\n[hello-1-1] line 1b\n"
-    assert "no instance" in (await veil("logs", "-l", "app=none")).err
+    assert "no Pod" in (await veil("logs", "-l", "app=none")).err
     assert (await veil("logs")).code == 1
-    assert "no instance or workload nope" in (await veil("logs", "nope")).err
+    assert "no pod or workload nope" in (await veil("logs", "nope")).err
 
 
 async def test_who_may_not_read_logs_is_told_who_gives_the_right(
@@ -220,7 +220,7 @@ async def test_who_may_not_read_logs_is_told_who_gives_the_right(
 ) -> None:
     monkeypatch.setattr("veil.cli.instances.starting.START_WAIT_S", 0)
     await veil("apply", "-f", str(hello))
-    assert "has no instance yet" in (await veil("logs", "wl/hello")).err
+    assert "has no Pod yet" in (await veil("logs", "wl/hello")).err
     workload = served.store.get("Workload", "default", "hello")
     served.store.put({**workload, "status": withheld_status(workload, "2026-01-01T00:00:00Z")})
     said = (await veil("logs", "wl/hello")).err.replace("\n", " ")
@@ -332,7 +332,9 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
 async def test_a_deployment_is_its_workload(served: FakeNode, veil: Veil, verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("veil.cli.instances.starting.START_WAIT_S", 0)
     served.store.put(a_workload())
-    assert await veil(*verb.split(), "deployment/hello") == await veil(*verb.split(), "workload/hello")
+    code, out, err = await veil(*verb.split(), "workload/hello")
+    named_as_typed = out.replace("workload.veil.dev/", "deployment.apps/").replace("Workload hello", "Deployment hello")
+    assert await veil(*verb.split(), "deployment/hello") == (code, named_as_typed, err)
 
 
 async def test_drain_names_what_stays(served: FakeNode, veil: Veil) -> None:
@@ -420,4 +422,4 @@ async def test_exec_says_what_is_wrong(served: FakeNode, veil: Veil) -> None:
     ran = await veil("exec", "hello-1-0", "--", "sh")
     assert (ran.code, "There are a, b" in ran.err, "--container" in ran.err) == (1, True, True)
     ran = await veil("exec", "nobody-1-0", "--", "sh")
-    assert (ran.code, "there is no instance or workload nobody-1-0" in ran.err) == (1, True)
+    assert (ran.code, "there is no pod or workload nobody-1-0" in ran.err) == (1, True)

@@ -260,14 +260,14 @@ class NodeSettings:
     )
     network_allow: tuple[value.Destination, ...] = setting(
         "VEIL_NETWORK_ALLOW",
-        "private addresses that instances of this operator's own namespaces may reach: 10.0.0.5:5432, 10.0.1.0/24:tcp:80, "
+        "private addresses that Pods of this operator's own namespaces may reach: 10.0.0.5:5432, 10.0.1.0/24:tcp:80, "
         "192.168.1.7, comma separated",
         value.destinations,
         (),
     )
     services_listen: str = setting(
         "VEIL_SERVICES_LISTEN",
-        "host:port at which other nodes' instances reach those here by name, [::]:4002 for IPv6 as well; port 0 picks a free one",
+        "host:port at which other nodes' Pods reach those here by name, [::]:4002 for IPv6 as well; port 0 picks a free one",
         value.place,
         "0.0.0.0:0",
     )
@@ -377,7 +377,7 @@ class NodeSettings:
     )
     instances: int = setting(
         "VEIL_NODE_INSTANCES",
-        "the most instances on this node, including those that are stopping; 0 for any number",
+        "the most Pods on this node, including those that are stopping; 0 for any number",
         value.count,
         0,
     )

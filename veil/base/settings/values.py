@@ -230,7 +230,7 @@ def _destination(text: str) -> Destination:
         raise ValueError("must be IPv4 addresses and networks, alone or with :PORT or :tcp:PORT, comma separated")
     network = IPv4Network(found[1], strict=False)
     if network.is_loopback:
-        raise ValueError(f"{found[1]} is each instance's own loopback: name the address that this machine has for others")
+        raise ValueError(f"{found[1]} is each Pod's own loopback: name the address that this machine has for others")
     if found[3] is None:
         return Destination(network)
     given = range(int(found[3]), int(found[4] or found[3]) + 1)

@@ -52,16 +52,16 @@ ADVICE = {
     "/sys/fs/cgroup; restart a container that alone is named; if containers use more memory than the node offers, evict some",
     "GuestDiskFixed": "install xfsprogs, load the modules loop and xfs, and run the node as root with containerd and overlayfs",
     "GpusReady": "install the libraries of NVIDIA's driver (libnvidia-ml.so.1), as new as its kernel module; see nvidia-smi",
-    "NetworkGiven": "these instances run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
+    "NetworkGiven": "these Pods run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
     "or have their owners select nodes that do",
     "ServicesReady": "see services.log in the node's directory; another program may have port 7953 at all addresses",
     "TunnelOpen": "see sites.log and services.log in the node's directory",
     "SitesReady": "see sites.log in the node's directory",
-    "ImagesGiven": "these instances run until their next restart; list the registries in VEIL_REGISTRY_HOSTS to let every "
+    "ImagesGiven": "these Pods run until their next restart; list the registries in VEIL_REGISTRY_HOSTS to let every "
     "namespace use their images",
-    "Isolated": "check that nft works on this machine (`nft list ruleset`); until then others' instances get no network here",
+    "Isolated": "check that nft works on this machine (`nft list ruleset`); until then others' Pods get no network here",
     "DatasetsReady": "run `veil dataset list` on the node, and check that nft works (docs/how-to/offer-a-dataset.md)",
-    "RestartsPossible": "these instances run until their next restart; list their paths in VEIL_HOST_PATHS and what runs them in "
+    "RestartsPossible": "these Pods run until their next restart; list their paths in VEIL_HOST_PATHS and what runs them in "
     "VEIL_RUNTIMES, allow what they share with the machine (VEIL_HOST_PID, VEIL_HOST_IPC), or have their owners move them",
     "SignaturesReady": "install cosign 3.0.4 or later in the node's PATH; for a trusted root, start the node on which `veil "
     "policy trust-signer` was run. Until then this node accepts no replicas",
@@ -99,13 +99,13 @@ ADVICE_BY_REASON = {
     "NoCdiFile": "install NVIDIA's Container Toolkit, and run `nvidia-ctk cdi generate --output=/var/run/cdi/nvidia.yaml` "
     "(docs/how-to/use-gpus.md)",
     "CdiInvalid": "write that file again with its vendor's tool, correct it or remove it (docs/how-to/use-gpus.md)",
-    "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
+    "NftMissing": "install nftables; until then others' Pods get no network here, and this operator's share a bridge",
     "HaproxyMissing": "install haproxy; until then this machine serves no Ingress and no tunnel",
     "CertificateInvalid": "correct those files; the tunnel keeps its last certificate, and reads them again by itself",
     "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
-    "NodesClosed": "instances here do not reach those of these nodes by name: have their operators let this machine connect to "
+    "NodesClosed": "Pods here do not reach those of these nodes by name: have their operators let this machine connect to "
     "that TCP port (VEIL_SERVICES_LISTEN), in the firewall and at the router",
-    "OldLinks": "these instances reach each other, and all that this machine reaches, until they are replaced: run "
+    "OldLinks": "these Pods reach each other, and all that this machine reaches, until they are replaced: run "
     "`veil rollout restart`, or drain the node",
     "LoginNotShared": "nothing, if these images are public; else set VEIL_REGISTRY_CREDENTIALS_SHARED=yes, or have their owners "
     "bring a login (docs/how-to/run-a-workload.md)",

@@ -43,7 +43,7 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
     yield CheckResult(
         "routes",
         Level.WARN,
-        f"{subnet} overlaps with {', '.join(others)}: instances' addresses hide those of that network",
+        f"{subnet} overlaps with {', '.join(others)}: Pods' addresses hide those of that network",
         "drain the node, set VEIL_NETWORK_SUBNET to an unused range, "
         + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in all_routes) else "")
         + "start it again",

@@ -80,14 +80,15 @@ class Diagnosis(NamedTuple):
 def why(connection: NodeConnection, target: str | None, reason: str | None, output: str, namespace: str) -> None:
     """Explain why something waits or fails, and what to do.
 
-    Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. `keys` explains the renewal of the
-    cluster's keys, unless a workload has that name. The exit code is 0 whenever there is an explanation.
+    Name a Pod, a workload such as deployment/NAME, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. `keys` explains
+    the renewal of the cluster's keys, unless a workload has that name.
+    The exit code is 0 whenever there is an explanation.
     """
     from veil.client.command_line.hints import in_namespace
     from veil.errors import ConfigInvalid
 
     if (target is None) == (reason is None):
-        raise ConfigInvalid("name either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
+        raise ConfigInvalid("name either an object or --reason", hint="`veil why hello-1-0`, `veil why deployment/hello`")
     if target is None:
         diagnoses = [_of_reason(str(reason))]
         where = ""
@@ -97,6 +98,8 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
             diagnoses = [_with_notes(client, where, diagnosis) for diagnosis in _diagnoses(client, target, where)]
             diagnoses = [_with_way_out(client, where, diagnosis) for diagnosis in diagnoses]
             diagnoses = _with_standstill(client, _with_cordons(client, where, diagnoses))
+            if output == "text":
+                diagnoses = [diagnosis._replace(kind=_shown_kind(client, where, diagnosis, target)) for diagnosis in diagnoses]
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
@@ -140,7 +143,7 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
     if resource.is_workload:
         resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
-        hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
+        hint = "name a Pod, deployment/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := instance_called(client, name, namespace)):
         owner = client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}
@@ -149,7 +152,7 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
     if workload is None and target == "keys":
         return [of_keys(client.list(NODES)["items"])]
     if workload is None:
-        kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
+        kinds = (resource,) if slash else (INSTANCES, WORKLOADS)
         raise ObjectMissing(client, name, namespace, *kinds)
     instances = client.list(INSTANCES, namespace, labels=f"veil.dev/workload={name}")["items"]
     return [*of_workload(workload, instances), *_of_results(client, workload, instances, namespace)]
@@ -611,6 +614,20 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
 
 
 # what is printed
+
+
+def _shown_kind(client: "BlockingClient", where: str, diagnosis: Diagnosis, target: str) -> str:
+    """Returns the kind as kubectl shows it. A user who asks for workload/NAME reads Workload."""
+    from veil.client.kinds import WORKLOADS, find
+    from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS
+
+    if diagnosis.kind == "Instance":
+        return "Pod"
+    typed_kind = target.rpartition("/")[0]
+    if diagnosis.kind != "Workload" or (typed_kind and find(typed_kind) == WORKLOADS):
+        return diagnosis.kind
+    workload = _workload_of(client, where, diagnosis)
+    return next((kind for kind, form in WORKLOAD_FORMS.items() if form.holds(workload)), diagnosis.kind)
 
 
 def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:

@@ -20,14 +20,14 @@ _REMOTE = re.compile(r"(?:([a-z0-9-]+)/)?([a-z0-9][a-z0-9.-]*):(.*)", re.DOTALL)
 @click.command()
 @click.argument("source")
 @click.argument("destination")
-@click.option("-c", "--container", default="", help="the container, if the instance has several")
+@click.option("-c", "--container", default="", help="the container, if the Pod has several")
 @namespace_option
 @click.pass_obj
 def cp(connection: NodeConnection, source: str, destination: str, container: str, namespace: str) -> None:
     """Copy a file or directory to or from a container.
 
-    Name the container's side as INSTANCE:PATH or NAMESPACE/INSTANCE:PATH. A workload's name stands for one of its running
-    instances. The image must have `tar`. Write a local file with a colon in its name as ./NAME.
+    Name the container's side as POD:PATH or NAMESPACE/POD:PATH. A workload's name stands for one of its running
+    Pods. The image must have `tar`. Write a local file with a colon in its name as ./NAME.
     """
     from veil.cli.instances.tar_copy import fetch, send
     from veil.client.execs import open_channels

@@ -28,15 +28,15 @@ PIECE_BYTES = 32 * 1024
     epilog=examples(
         {
             "run one command": "veil exec hello -- ls /",
-            "open a shell in an instance": "veil exec -it hello-1-0 -- sh",
+            "open a shell in a Pod": "veil exec -it hello-1-0 -- sh",
         }
     ),
 )
-@click.argument("target", metavar="INSTANCE|WORKLOAD", shell_complete=instances)
+@click.argument("target", metavar="POD|KIND/NAME", shell_complete=instances)
 @click.argument("command", nargs=-1, required=True, metavar="-- COMMAND...")
 @click.option("-i", "--stdin", is_flag=True, help="pass the standard input to the command")
 @click.option("-t", "--tty", is_flag=True, help="give the command a terminal; use it with -i")
-@click.option("-c", "--container", default="", help="the container, if the instance has several")
+@click.option("-c", "--container", default="", help="the container, if the Pod has several")
 @namespace_option
 @click.pass_obj
 def exec(
@@ -44,9 +44,9 @@ def exec(
 ) -> int:
     """Run a command in a container, and exit with its exit code.
 
-    For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
+    For a workload, one of its running Pods is used. The kubeconfig must name a home node of the namespace.
 
-    The Instance's node logs who asked, runs up to 16 commands for other nodes, and kills a command after 30 s without its
+    The Pod's node logs who asked, runs up to 16 commands for other nodes, and kills a command after 30 s without its
     client.
 
     A member that is a Kubernetes cluster cannot kill the command, and only closes its input.

@@ -26,22 +26,22 @@ if TYPE_CHECKING:
     epilog=examples(
         {
             "follow all replicas of a workload": "veil logs hello -f",
-            "see the last lines before an instance crashed": "veil logs hello-1-0 --previous --tail 20",
+            "see the last lines before a Pod crashed": "veil logs hello-1-0 --previous --tail 20",
             "fetch what the sites of a study have released": "veil logs job/census --results out",
         }
     )
 )
-@click.argument("target", metavar="[INSTANCE|WORKLOAD]", required=False, shell_complete=completion_words.instances)
+@click.argument("target", metavar="[POD|KIND/NAME]", required=False, shell_complete=completion_words.instances)
 @click.option("-f", "--follow", is_flag=True, help="keep printing new lines")
 @click.option("--tail", type=click.IntRange(min=0), help="print only this many lines from the end")
 @click.option("--since", default="", help="only lines from the last 30s, 5m, …")
 @click.option("--timestamps", is_flag=True, help="start each line with its time (UTC, to half a second)")
 @click.option("-p", "--previous", is_flag=True, help="print the log from before the container's last restart")
-@click.option("-c", "--container", default="", help="the container, if the instance has several")
+@click.option("-c", "--container", default="", help="the container, if the Pod has several")
 @click.option(
     "--prefix/--no-prefix",
     default=None,
-    help="start each line with the instance's name (default: for KIND/NAME or -l with several)",
+    help="start each line with the Pod's name (default: for KIND/NAME or -l with several)",
 )
 @click.option(
     "--results",
@@ -66,14 +66,14 @@ def logs(
     selector: str,
     namespace: str,
 ) -> None:
-    """Print the logs of an instance, of all replicas of a workload, or of the instances that -l selects.
+    """Print the logs of a Pod, of all replicas of a workload, or of the Pods that -l selects.
 
     The command shows the last run's standard output, then its standard error. Just after a restart that is nothing: use
     --previous. --tail counts each stream. --timestamps and --since use the time of arrival, to half a second. The node keeps five
-    files of 10 MiB for this run and five for --previous, until the Instance is removed. Of a flood it keeps the last 20 MiB each
+    files of 10 MiB for this run and five for --previous, until the Pod is removed. Of a flood it keeps the last 20 MiB each
     half second.
 
-    The command waits up to two minutes for an instance that is just starting, and says so on standard error.
+    The command waits up to two minutes for a Pod that is just starting, and says so on standard error.
 
     On a member that is a Kubernetes cluster, standard output and standard error are one stream, and a log ends with its pod, so
     a move loses it.
@@ -82,7 +82,7 @@ def logs(
     from veil.errors import ConfigInvalid
 
     if bool(target) == bool(selector):
-        raise ConfigInvalid("name an instance or a workload, or select some by -l", hint="`veil logs workload/hello`")
+        raise ConfigInvalid("name a Pod or a workload, or select some by -l", hint="`veil logs deployment/hello`")
     if results and (follow or tail is not None or since or timestamps or previous or container):
         raise ConfigInvalid("--results fetches whole files", hint="leave out the options that choose a part of a log")
     where = connection.namespace(namespace)
@@ -153,7 +153,7 @@ def _instances(client: "BlockingClient", target: str, where: str) -> "list[Obj]"
     if resource.is_workload:
         resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS):
-        raise ConfigInvalid(f"{resource.plural} have no logs", hint="`veil logs INSTANCE` or `veil logs workload/NAME`")
+        raise ConfigInvalid(f"{resource.plural} have no logs", hint="`veil logs POD` or `veil logs deployment/NAME`")
     if resource != WORKLOADS and (instance := instance_called(client, name, where)):
         return [instance]
     if slash and resource == INSTANCES:  # a single Pod is a workload
@@ -176,7 +176,7 @@ def _instances(client: "BlockingClient", target: str, where: str) -> "list[Obj]"
 
 
 def _without_instance(name: str) -> NotFound:
-    return NotFound(f"the workload {name} has no instance yet", hint=f"`veil describe wl/{name}` shows why")
+    return NotFound(f"{name} has no Pod yet", hint=f"`veil describe {name}` shows why")
 
 
 def _selected(client: "BlockingClient", selector: str, where: str) -> "list[Obj]":
@@ -189,7 +189,7 @@ def _selected(client: "BlockingClient", selector: str, where: str) -> "list[Obj]
         instances = [instance for instance in client.list(INSTANCES, where)["items"] if _replica_of(instance) in pods]
     if instances:
         return instances
-    raise NotFound(f"no instance in namespace {where} has {selector}", hint="`veil get instances` lists them")
+    raise NotFound(f"no Pod in namespace {where} has {selector}", hint="`veil get pods` lists them")
 
 
 def _replica_of(obj: "Obj") -> tuple[str | None, ...]:

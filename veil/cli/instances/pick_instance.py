@@ -21,7 +21,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
 
     resource, name = names_of((target,))[0] if "/" in target else (None, target)
     if resource and resource.kind not in ("Instance", "Pod") and not resource.is_workload:
-        raise ConfigInvalid(f"{target} runs nothing", hint="name an instance or a workload")
+        raise ConfigInvalid(f"{target} runs nothing", hint="name a Pod or a workload")
     with connection.client() as client:
         if resource == INSTANCES:
             client.get(INSTANCES, name, where)
@@ -33,7 +33,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
             raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
     running = sorted((not (item.get("status") or {}).get("ready"), item["metadata"]["name"]) for item in items if _runs(item))
     if not running:
-        raise NotFound(f"no instance of {name} runs", hint=f"`veil why workload/{name}` says why")
+        raise NotFound(f"no Pod of {name} runs", hint=f"`veil why {name}` says why")
     return str(running[0][1])
 
 

@@ -26,15 +26,15 @@ HERE = "127.0.0.1"
         }
     ),
 )
-@click.argument("target", metavar="INSTANCE|WORKLOAD", shell_complete=instances)
+@click.argument("target", metavar="POD|KIND/NAME", shell_complete=instances)
 @click.argument("ports", nargs=-1, required=True, metavar="[LOCAL:]PORT...")
 @click.option("--address", default=HERE, show_default=True, help="where to listen on this machine")
 @namespace_option
 @click.pass_obj
 def port_forward(connection: NodeConnection, target: str, ports: tuple[str, ...], address: str, namespace: str) -> None:
-    """Forward ports of this machine to an instance, until Ctrl-C.
+    """Forward ports of this machine to a Pod, until Ctrl-C.
 
-    For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
+    For a workload, one of its running Pods is used. The kubeconfig must name a home node of the namespace.
 
     On a member that is a Kubernetes cluster, a connection ends when the client has closed its side and the program has been
     quiet for 5 s.

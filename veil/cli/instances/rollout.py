@@ -12,7 +12,7 @@ from veil.model.manifest.values.conditions import find_condition
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
-    from veil.client.kinds import Obj
+    from veil.client.kinds import Obj, Resource
 
 
 @click.group(cls=CommandGroup)
@@ -20,12 +20,12 @@ def rollout() -> None:
     """Follow, pause and undo the rollout of a workload's template. `veil apply` of a changed template starts one."""
 
 
-@rollout.command(short_help="replace all instances of a workload")
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@rollout.command(short_help="replace all Pods of a workload")
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Replace every instance with a newly placed one, following the workload's strategy.
+    """Replace every Pod with a newly placed one, following the workload's strategy.
 
     The command changes an annotation of the template, which starts an ordinary rollout. The kubeconfig must name a home node of
     the namespace, because that node encrypts the resource requests again.
@@ -36,9 +36,9 @@ def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
     where = connection.namespace(namespace)
     change = restart_change()
     with connection.client() as client:
-        for name in _workloads(words):
+        for resource, name in _workloads(words):
             client.patch(WORKLOADS, name, change, where)
-            click.echo(f"{WORKLOADS.singular}/{name} restarted")
+            click.echo(f"{resource.singular}/{name} restarted")
 
 
 @rollout.command(
@@ -50,7 +50,7 @@ def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
         }
     ),
 )
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME...", shell_complete=objects)
 @click.option("-w", "--watch/--no-watch", default=True, show_default=True, help="wait until it is rolled out")
 @click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 30s, 5m")
 @namespace_option
@@ -60,21 +60,21 @@ def status(connection: NodeConnection, words: tuple[str, ...], watch: bool, time
     where = connection.namespace(namespace)
     timeout_s = parse_duration(timeout)
     with connection.client() as client:
-        for name in _workloads(words):
+        for _, name in _workloads(words):
             _follow(client, name, where, timeout_s if watch else 0.0)
 
 
 @rollout.command(short_help="pause a rollout")
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def pause(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Pause a rollout. Instances keep their template until `veil rollout resume`, even if you apply a new one."""
+    """Pause a rollout. Pods keep their template until `veil rollout resume`, even if you apply a new one."""
     _set_paused(connection, words, namespace, True)
 
 
 @rollout.command(short_help="continue a paused rollout")
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def resume(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
@@ -83,13 +83,13 @@ def resume(connection: NodeConnection, words: tuple[str, ...], namespace: str) -
 
 
 @rollout.command(short_help="list a workload's revisions")
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
     """List a workload's revisions, the newest last. A home node of its namespace keeps ten."""
     with connection.client() as client:
-        for name in _workloads(words):
+        for _, name in _workloads(words):
             click.echo(f"{'REVISION':<10}IMAGES")
             for revision, workload in _revisions(client, name, connection.namespace(namespace)).items():
                 images = [container["image"] for container in workload["spec"]["template"]["containers"]]
@@ -97,7 +97,7 @@ def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
 
 
 @rollout.command(short_help="go back to an earlier revision")
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME", shell_complete=objects)
 @click.option("--to-revision", type=int, default=0, help="the revision (default: the previous one)")
 @namespace_option
 @click.pass_obj
@@ -108,11 +108,11 @@ def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, n
 
     where = connection.namespace(namespace)
     with connection.client() as client:
-        for name in _workloads(words):
+        for resource, name in _workloads(words):
             revisions = _revisions(client, name, where)
             revision, workload = rolled_back(client.get(WORKLOADS, name, where), revisions, to_revision)
             client.update(WORKLOADS, workload)
-            click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {revision}")
+            click.echo(f"{resource.singular}/{name} rolled back to revision {revision}")
 
 
 def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: str, paused: bool) -> None:
@@ -120,11 +120,11 @@ def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: s
 
     where = connection.namespace(namespace)
     with connection.client() as client:
-        for name in _workloads(words):
+        for resource, name in _workloads(words):
             was_paused = bool(client.get(WORKLOADS, name, where)["spec"].get("paused"))
             if was_paused != paused:
                 client.patch(WORKLOADS, name, {"spec": {"paused": paused or None}}, where)
-            click.echo(f"{WORKLOADS.singular}/{name} {'is ' * (was_paused == paused)}{'paused' if paused else 'resumed'}")
+            click.echo(f"{resource.singular}/{name} {'is ' * (was_paused == paused)}{'paused' if paused else 'resumed'}")
 
 
 def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
@@ -135,15 +135,16 @@ def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int
     return revisions_in(live, {kind: client.list(kind, namespace)["items"] for kind in revision_kinds(live)})
 
 
-def _workloads(words: tuple[str, ...]) -> list[str]:
+def _workloads(words: tuple[str, ...]) -> "list[tuple[Resource, str]]":
+    """Returns each workload's name, and the kind by which the user names it."""
     from veil.errors import ConfigInvalid
 
     targets = names_of(words)
     if any(resource.kind not in ("Workload", "Deployment", "StatefulSet", "DaemonSet") or not name for resource, name in targets):
         raise ConfigInvalid(
-            f"{' '.join(words)} names no workload with rollouts", hint="for example `veil rollout status workload/hello`"
+            f"{' '.join(words)} names no workload with rollouts", hint="for example `veil rollout status deployment/hello`"
         )
-    return [name for _, name in targets]
+    return targets
 
 
 def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -> None:
@@ -165,14 +166,14 @@ def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -
     except DeadlineExceeded as error:
         raise DeadlineExceeded(
             f"{name} is not rolled out after {timeout_s:g} s: {last_state}",
-            hint=f"`veil why workload/{name}` says what it waits for",
+            hint=f"`veil why {name}` says what it waits for",
         ) from error
 
 
 def _raise_deleted(name: str) -> tuple[str, bool]:
     from veil.errors import NotFound
 
-    raise NotFound(f"workload {name} was deleted meanwhile", hint="apply it again")
+    raise NotFound(f"{name} was deleted meanwhile", hint="apply it again")
 
 
 def _say(workload: dict[str, Any], last_state: str) -> tuple[str, bool]:
@@ -188,9 +189,7 @@ def _say(workload: dict[str, Any], last_state: str) -> tuple[str, bool]:
     if progress.get("observedGeneration", 0) < generation:
         progress = {"message": f"generation {generation} has not been processed yet"}
     if progress.get("status") == "False":
-        raise Conflict(
-            f"{name} cannot be rolled out: {progress.get('message', '')}", hint=f"`veil why workload/{name}` says what to do"
-        )
+        raise Conflict(f"{name} cannot be rolled out: {progress.get('message', '')}", hint=f"`veil why {name}` says what to do")
     is_complete = progress.get("reason") == "Complete"
     text = f"{name}: {progress.get('message', '')}"
     if text != last_state:

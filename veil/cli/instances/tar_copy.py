@@ -72,7 +72,7 @@ async def fetch(run: Run, source: str, destination: Path) -> None:
 
 def _own_name(source: Path) -> str:
     if not source.exists():
-        raise ConfigInvalid(f"{source}: there is no such file", hint="INSTANCE:PATH is a file in a container")
+        raise ConfigInvalid(f"{source}: there is no such file", hint="POD:PATH is a file in a container")
     return source.resolve().name
 
 
@@ -95,7 +95,7 @@ async def _packed(packing: asyncio.Task[None]) -> None:
 def _check(exit_code: int | None, complaint: bytes) -> None:
     if exit_code:
         message = "; ".join(_lines(complaint)) or f"tar ended with {exit_code}"
-        raise ContainerFailed(f"in the container: {message}", hint="see `veil exec INSTANCE -- ls -l`")
+        raise ContainerFailed(f"in the container: {message}", hint="see `veil exec POD -- ls -l`")
 
 
 def _lines(complaint: bytes) -> list[str]:

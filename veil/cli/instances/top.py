@@ -31,7 +31,7 @@ CLEARED = "\x1b[H\x1b[J"
 def top(
     connection: NodeConnection, namespace: str, selector: str, all_namespaces: bool, sort_by: str, once: bool, output: str
 ) -> None:
-    """Show the CPU, memory and disk that instances use. On a terminal the table refreshes until Ctrl-C.
+    """Show the CPU, memory and disk that Pods use. On a terminal the table refreshes until Ctrl-C.
 
     With -A it also shows the guests on your organisation's machines, each with its borrower.
     A member that is a Kubernetes cluster needs a metrics server (metrics.k8s.io), and shows no disk.
@@ -71,7 +71,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
     try:
         pod_metrics = client.list(metrics, where, labels=selector)["items"]
     except NotFound as error:
-        raise NotFound("this node does not report what instances use", hint="it runs an older release: update it") from error
+        raise NotFound("this node does not report what Pods use", hint="it runs an older release: update it") from error
     return [
         {
             "namespace": pod["metadata"]["namespace"],
@@ -105,7 +105,7 @@ def _warn_of(missing: list[str]) -> None:
     if missing:
         names = ", ".join(missing[:NAMED_MAX]) + (f" and {len(missing) - NAMED_MAX} more" if len(missing) > NAMED_MAX else "")
         print_warning(
-            f"no figures for {names}: an instance has none just after its start, or if its node does not answer "
+            f"no figures for {names}: a Pod has none just after its start, or if its node does not answer "
             "or does not measure (a Kubernetes cluster without a metrics server)"
         )
 

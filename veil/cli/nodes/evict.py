@@ -13,7 +13,7 @@ POLL_S = 0.2
 DEFAULT_NAMESPACE = "default"
 
 
-@click.command(short_help="stop one instance on this node")
+@click.command(short_help="stop one Pod on this node")
 @click.argument("instance")
 @click.option("--now", is_flag=True, help="skip the grace period, or the rest of it")
 @click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 90s, 1h")
@@ -21,10 +21,10 @@ DEFAULT_NAMESPACE = "default"
 @optional_directory_option
 @click.pass_obj
 def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, namespace: str, directory: Path | None) -> None:
-    """Stop INSTANCE (or NAMESPACE/INSTANCE) on its node, and wait until it is gone.
+    """Stop a Pod on its node, and wait until it is gone. Give its name in `veil get instances`, or NAMESPACE/NAME.
 
     Another node starts the replica, unless it must not run twice. This node accepts no replica of that workload for an hour.
-    The command also works on a deleted instance in its grace period. Run it with the node's own kubeconfig or --dir.
+    The command also works on a deleted Pod in its grace period. Run it with the node's own kubeconfig or --dir.
     """
     from veil.client.kinds import INSTANCES
     from veil.client.requests import subresource

@@ -119,7 +119,7 @@ async def _run(settings: object) -> bool:
 
 @node.command("stop-containers", short_help="stop the containers of a stopped node")
 @directory_option
-@click.option("--grace-max", default="5m", show_default=True, help="the longest grace period that an instance gets")
+@click.option("--grace-max", default="5m", show_default=True, help="the longest grace period that a Pod gets")
 def stop_containers(directory: Path, grace_max: str) -> None:
     """Stop the containers of the node in --dir, with their preStop hooks and grace periods. Stop the node first.
 

@@ -13,5 +13,5 @@ from veil.client.command_line.connection import NodeConnection, namespace_option
 @namespace_option
 @click.pass_obj
 def annotate(connection: NodeConnection, words: tuple[str, ...], overwrite: bool, namespace: str) -> None:
-    """Set annotations of objects, for example `veil annotate workload/hello owner=ann`. KEY- removes one."""
+    """Set annotations of objects, for example `veil annotate deployment/hello owner=ann`. KEY- removes one."""
     mark(connection, words, "annotations", done="annotated", overwrite=overwrite, namespace=namespace)

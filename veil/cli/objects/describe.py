@@ -26,7 +26,7 @@ _USERS_VALUES = ("Labels:", "Annotations:", "  template:", "  jobTemplate:", "  
 @click.command(
     epilog=examples(
         {
-            "a workload with its instances and events": "veil describe hello",
+            "a workload with its Pods and events": "veil describe hello",
             "a node with its conditions": "veil describe node/node-1",
         }
     )
@@ -35,7 +35,7 @@ _USERS_VALUES = ("Labels:", "Annotations:", "  template:", "  jobTemplate:", "  
 @namespace_option
 @click.pass_obj
 def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Show an object in detail: its spec, conditions, instances and events."""
+    """Show an object in detail: its spec, conditions, Pods and events."""
     from veil.client.kinds import INSTANCES
 
     where = connection.namespace(namespace)
@@ -121,7 +121,7 @@ def _instances(client: "BlockingClient", metadata: ObjectMeta) -> Iterator[str]:
     labels = f"veil.dev/workload={metadata['name']}"
     items = client.list(INSTANCES, metadata["namespace"], labels=labels)["items"]
     yield ""
-    yield "Instances:" if items else "Instances:      none"
+    yield "Pods:" if items else "Pods:           none"
     rows = []
     for item in items:
         status = item.get("status") or {}

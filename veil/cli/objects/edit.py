@@ -20,7 +20,7 @@ def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> 
 
     (resource, name), *more = names_of(words)
     if more or not name:
-        raise ConfigInvalid("name exactly one object", hint="for example `veil edit workload/hello`")
+        raise ConfigInvalid("name exactly one object", hint="for example `veil edit deployment/hello`")
     with connection.client() as client:
         live = client.get(resource, name, connection.namespace(namespace))
         original = dump({key: value for key, value in without_notes(live).items() if key != "status"}, "yaml")

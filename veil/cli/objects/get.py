@@ -38,8 +38,8 @@ class OutputFormat(click.Choice[str]):
     epilog=examples(
         {
             "list the workloads of the namespace": "veil get workloads",
-            "follow the instances of all namespaces": "veil get instances -A -w",
-            "print one object as a manifest": "veil get workload/hello -o yaml",
+            "follow the Pods of all namespaces": "veil get pods -A -w",
+            "print one object as a manifest": "veil get deployment/hello -o yaml",
         }
     )
 )
@@ -72,8 +72,9 @@ def get(
 ) -> None:
     """List objects.
 
-    Common kinds are workloads (wl), instances (inst), services (svc), nodes (no), namespaces (ns), gitsources (gs) and placements
-    (pl). `all` stands for workloads, instances, services, cronjobs and autoscalers.
+    Common kinds are deployments (deploy), pods (po), services (svc), nodes (no), namespaces (ns), gitsources (gs) and placements
+    (pl). workloads (wl) lists Deployments, Jobs and their like together, and instances (inst) their Pods with Veil's own columns.
+    `all` stands for workloads, instances, services, cronjobs and autoscalers.
     """
     from veil.errors import ConfigInvalid
 

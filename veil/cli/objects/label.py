@@ -13,5 +13,5 @@ from veil.client.command_line.connection import NodeConnection, namespace_option
 @namespace_option
 @click.pass_obj
 def label(connection: NodeConnection, words: tuple[str, ...], overwrite: bool, namespace: str) -> None:
-    """Set labels of objects, for example `veil label workload/hello tier=front`. KEY- removes one."""
+    """Set labels of objects, for example `veil label deployment/hello tier=front`. KEY- removes one."""
     mark(connection, words, "labels", done="labeled", overwrite=overwrite, namespace=namespace)

@@ -23,7 +23,7 @@ def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done
         raise ConfigInvalid(f"`{' '.join(words)}` names no change", hint="say KEY=VALUE, or KEY- to remove it")
     targets = names_of(names) if names else []
     if not targets or not all(name for _, name in targets):
-        raise ConfigInvalid(f"`{' '.join(words)}` names no object", hint="for example `workload/hello tier=front`")
+        raise ConfigInvalid(f"`{' '.join(words)}` names no object", hint="for example `deployment/hello tier=front`")
     where = connection.namespace(namespace)
     with connection.client() as client:
         present_marks: list[Obj] = [client.get(resource, name, where)["metadata"].get(field) or {} for resource, name in targets]

@@ -11,11 +11,11 @@ from veil.client.command_line.examples import examples
     epilog=examples(
         {
             "run three replicas": "veil scale hello --replicas 3",
-            "stop all replicas and keep the workload": "veil scale workload/hello --replicas 0",
+            "stop all replicas and keep the workload": "veil scale deployment/hello --replicas 0",
         }
     )
 )
-@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.argument("words", nargs=-1, required=True, metavar="[KIND/]NAME...", shell_complete=objects)
 @click.option("--replicas", type=click.IntRange(min=0), required=True, help="the new number of replicas")
 @namespace_option
 @click.pass_obj
@@ -27,9 +27,10 @@ def scale(connection: NodeConnection, words: tuple[str, ...], replicas: int, nam
     targets = names_of(words)
     if any(resource.kind not in ("Workload", "Deployment", "StatefulSet") or not name for resource, name in targets):
         raise ConfigInvalid(
-            f"{' '.join(words)} names no workload that you can scale", hint="for example `veil scale workload/hello --replicas 3`"
+            f"{' '.join(words)} names no workload that you can scale",
+            hint="for example `veil scale deployment/hello --replicas 3`",
         )
     with connection.client() as client:
-        for _, name in targets:
+        for resource, name in targets:
             client.patch(WORKLOADS, name, {"spec": {"replicas": replicas}}, connection.namespace(namespace))
-            click.echo(f"{WORKLOADS.singular}/{name} scaled")
+            click.echo(f"{resource.singular}/{name} scaled")

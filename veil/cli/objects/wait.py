@@ -24,7 +24,7 @@ EXPLAINED = ("Workload", "GitSource", "Service", "Ingress")
     epilog=examples(
         {
             "wait until a workload is available": "veil wait hello --for condition=Available --timeout 5m",
-            "wait until it is gone": "veil wait workload/hello --for delete",
+            "wait until it is gone": "veil wait deployment/hello --for delete",
         }
     )
 )
@@ -52,7 +52,7 @@ def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout:
     with connection.client() as client:
         for resource, name in names_of(words, kind_needed=kind == "delete"):
             if not name:
-                raise ConfigInvalid(f"which of the {resource.plural}?", hint="for example `veil wait wl/hello --for=…`")
+                raise ConfigInvalid(f"which of the {resource.plural}?", hint="for example `veil wait deployment/hello --for=…`")
             with progress(f"waiting for {resource.kind} {name}: {goal}"):
                 left_s = max(0.0, deadline - time.monotonic())
                 if kind == "delete":

@@ -23,7 +23,7 @@ _COLOURS = {"lie": "red", "missing": "yellow"}
 
 
 @click.command()
-@click.argument("target", metavar="PLACEMENT|INSTANCE")
+@click.argument("target", metavar="PLACEMENT|POD")
 @click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the output format")
 @click.option(
     "--contract", is_flag=True, help="also verify the record on the chain; the RPC endpoint then learns which placement you check"
@@ -34,7 +34,7 @@ _COLOURS = {"lie": "red", "missing": "yellow"}
 def audit(connection: NodeConnection, target: str, output: str, contract: bool, transcript: bool, namespace: str) -> None:
     """Check that a placement was correct, and name any node that lied.
 
-    Name a placement from `veil get placements`, or an instance. A member of the round's committee also repeats the evaluation, as
+    Name a placement from `veil get placements`, or a Pod. A member of the round's committee also repeats the evaluation, as
     long as it keeps the transcript. The exit code is 0 if everything agrees, 2 if evidence is missing, and 3 if a node lied.
 
     The checks `log`, `leaves` and `leaf` confirm that the shard's coordinator wrote the record, and that the chain has what the
@@ -86,6 +86,7 @@ def _placement(client: "BlockingClient", target: str, namespace: str) -> tuple[s
 
     A node lists only the leaves that it keeps; the query has it fetch another. Raises NotFound, ConfigInvalid.
     """
+    from veil.cli.instance_names import instance_called
     from veil.client.kinds import INSTANCES, PLACEMENTS, PODS, find
     from veil.errors import ConfigInvalid, NotFound
 
@@ -94,11 +95,12 @@ def _placement(client: "BlockingClient", target: str, namespace: str) -> tuple[s
     if resource == PLACEMENTS:
         return name, {}
     if resource not in (INSTANCES, PODS):
-        raise ConfigInvalid(f"{resource.plural} are not audited", hint="`veil audit PLACEMENT` or `veil audit INSTANCE`")
-    status = client.get(INSTANCES, name, namespace).get("status") or {}
+        raise ConfigInvalid(f"{resource.plural} are not audited", hint="`veil audit PLACEMENT` or `veil audit POD`")
+    instance = instance_called(client, name, namespace) or client.get(INSTANCES, name, namespace)
+    status = instance.get("status") or {}
     placement = status.get("placement")
     if not placement:
-        raise NotFound(f"instance {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
+        raise NotFound(f"Pod {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
     placements = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
     names = [item["metadata"]["name"] for item in placements if item["spec"].get("leaf") == placement["leaf"]]
     return (str(names[0]), {}) if names else (f"{placement['shard']}-{placement['sequence']}", {"leaf": placement["leaf"]})

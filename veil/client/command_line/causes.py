@@ -45,4 +45,4 @@ class Explanation(NamedTuple):
 
 
 WAIT = "Nothing: wait."
-SEE_LOGS = "See `veil logs INSTANCE` (with --previous if it has just restarted), correct the workload, and apply it again."
+SEE_LOGS = "See `veil logs POD` (with --previous if it has just restarted), correct the workload, and apply it again."

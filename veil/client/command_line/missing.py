@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from veil.client.blocking import BlockingClient
-from veil.client.kinds import NAMESPACES, Resource
+from veil.client.kinds import INSTANCES, NAMESPACES, PODS, Resource
 from veil.errors import Forbidden, NotFound, VeilError, did_you_mean
 
 NAMED_MAX = 3
@@ -14,6 +14,7 @@ class ObjectMissing(NotFound):
     """No object of ``kinds`` has the name. ``namespace`` is empty for kinds that have none."""
 
     def __init__(self, client: BlockingClient, name: str, namespace: str, *kinds: Resource, hint: str = "") -> None:
+        shown = [PODS if kind == INSTANCES and len(kinds) > 1 else kind for kind in kinds]  # alone, the user has typed it
         if namespace:
             where = f" in namespace {namespace}"
             option = f" -n {namespace}"
@@ -21,8 +22,8 @@ class ObjectMissing(NotFound):
             where = ""
             option = ""
         super().__init__(
-            f"there is no {' or '.join(kind.kind.lower() for kind in kinds)} {name}{where}",
-            hint=hint or f"`veil get {','.join(kind.plural for kind in kinds)}{option}` lists them",
+            f"there is no {' or '.join(kind.kind.lower() for kind in shown)} {name}{where}",
+            hint=hint or f"`veil get {','.join(kind.plural for kind in shown)}{option}` lists them",
         )
         self._config = client.config
         self._name = name

@@ -110,7 +110,7 @@ REASONS: dict[str, tuple[Cause, str, str]] = {
     "StepWaits": (
         Cause.IN_PROGRESS,
         "The sync waits for a hook to end or for a workload to get healthy. Later steps keep their old version meanwhile.",
-        "Wait, or run `veil why workload/NAME` for the workload that the message names.",
+        "Wait, or run `veil why NAME` for the workload that the message names.",
     ),
     "StepFailed": (
         Cause.COMMIT,

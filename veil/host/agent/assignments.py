@@ -72,7 +72,7 @@ class Assignments:
     def find(self, key: ReplicaKey) -> DesiredInstance:
         """Returns a desired Instance. Raises NotFound."""
         if (desired := self._desired.get(key)) is None:
-            raise NotFound("this node does not run the Instance", hint="it has moved: `veil get instances` shows its node")
+            raise NotFound("this node does not run the Pod", hint="it has moved: `veil get pods -o wide` shows its node")
         return desired
 
     def all(self) -> Mapping[ReplicaKey, DesiredInstance]:

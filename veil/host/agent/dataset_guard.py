@@ -199,7 +199,7 @@ class DatasetGuard:
         """Raises Forbidden if the Instance's output leaves only after a review. That binds the site's own users too."""
         if self.is_reviewed(key, datasets):
             raise Forbidden(
-                "the site reviews all output of this instance: `veil logs NAME --results FOLDER` fetches what it has released",
+                "the site reviews all output of this Pod: `veil logs NAME --results FOLDER` fetches what it has released",
                 hint="`veil why NAME` says who has to act",
             )
 
@@ -210,12 +210,12 @@ class DatasetGuard:
         """
         use = self.runs.uses.get(key.text)
         if use is None or use.held is None:
-            raise NotFound("the instance has not run on a dataset whose results are reviewed", hint="leave out --results")
+            raise NotFound("the Pod has not run on a dataset whose results are reviewed", hint="leave out --results")
         contacts = []
         for name in use.datasets:
             terms = self._site.terms.get(name)
             if terms is None or not terms.serves(self._cluster.owners(key.object_id)):
-                raise Forbidden("the site does not offer the instance's dataset to you now", hint="ask the site's operator")
+                raise Forbidden("the site does not offer the Pod's dataset to you now", hint="ask the site's operator")
             contacts.append(terms.dataset.contact)
         notice = ResultNotice(state=ResultState.RUNNING, run=use.held.run, contact=", ".join(dict.fromkeys(contacts)))
         try:
@@ -242,7 +242,7 @@ class DatasetGuard:
             terms = self._site.terms.get(name)
             if terms is None or permission not in terms.dataset.allow or not terms.serves(self._cluster.owners(key.object_id)):
                 raise Forbidden(
-                    f"the instance has a dataset, and its site does not let you {PERMISSION_WORDS[permission]}",
+                    f"the Pod has a dataset, and its site does not let you {PERMISSION_WORDS[permission]}",
                     hint=f"ask {terms.dataset.contact if terms else 'the site'} to allow `{permission}` for the dataset",
                 )
 

@@ -88,9 +88,7 @@ class InstanceSessions:
         names = _names(desired)
         chosen = container or _only_container(desired)
         if chosen not in names and chosen not in self._ephemeral.of(key):
-            raise InvalidInput(
-                f"the Instance has several containers: {', '.join(sorted(names))}", hint="name one with --container"
-            )
+            raise InvalidInput(f"the Pod has several containers: {', '.join(sorted(names))}", hint="name one with --container")
         await self._open(key, Permission.EXEC, command)
         return await self._runtime.open_exec(container_id(key, chosen), command, tty=tty)
 
@@ -123,7 +121,7 @@ class InstanceSessions:
         desired = self._assignments.find(key)
         if desired.spec.get("hostNetwork"):
             raise Forbidden(
-                "the Instance uses hostNetwork, so its ports are those of the whole machine",
+                "the Pod uses hostNetwork, so its ports are those of the whole machine",
                 hint="connect to the machine directly",
             )
         await self._open(key, Permission.PORT_FORWARD)

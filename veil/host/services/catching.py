@@ -74,6 +74,4 @@ async def wait_for_carrier(namespace: Path) -> None:
                 while (socket.IPPROTO_TCP, CATCHER[1]) not in listening_at(kernel, CATCHER[0]):  # noqa: ASYNC110 - another process
                     await asyncio.sleep(0.01)
         except TimeoutError:
-            raise ContainerFailed(
-                "the node does not serve the instance's uplink", hint="its operator can run `veil doctor`"
-            ) from None
+            raise ContainerFailed("the node does not serve the Pod's uplink", hint="its operator can run `veil doctor`") from None

@@ -28,9 +28,7 @@ async def request_uplink(me: Identity, cluster: ClusterId, host: ServiceAddress,
         signed = encode(sign(me, cluster, request))
         shared.writer.write(len(signed).to_bytes(4) + signed)
         if await shared.reader.readexactly(1) != YES:
-            raise NotFound(
-                "the Instance's node offers no uplink for it", hint="it needs the field uplink, and has to have started"
-            )
+            raise NotFound("the Pod's node offers no uplink for it", hint="it needs the field uplink, and has to have started")
     except BaseException:
         shared.abort()
         raise

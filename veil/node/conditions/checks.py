@@ -123,9 +123,7 @@ def check_isolation(warnings: InstanceWarnings) -> str | ConditionVerdict:
     if networks is None:
         return ConditionVerdict(True, "NoNetworks", "plain processes use this machine's network")
     if networks.by_runtime:
-        return ConditionVerdict(
-            True, "OwnAlone", "its runtime cannot isolate networks: only this operator's instances get a network"
-        )
+        return ConditionVerdict(True, "OwnAlone", "its runtime cannot isolate networks: only this operator's Pods get a network")
     if isinstance(networks.problem, NotFound):
         return ConditionVerdict(False, "NftMissing", networks.problem.message)
     if networks.problem is not None:

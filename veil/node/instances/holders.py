@@ -115,12 +115,12 @@ class Holders:
         """Returns the Instance's holder. After a restart of this node it waits for the next renewal. Raises NotFound."""
         name = instance["metadata"]["name"]
         if "peer" not in (instance.get("status") or {}):
-            raise NotFound(f"Instance {name} is not placed yet", hint="see `veil describe instance`")
+            raise NotFound(f"Pod {name} is not placed yet", hint="see `veil describe pod`")
         for _ in range(int(self._patience_s / POLL_S)):
             if (holder := self.find(instance)) is not None:
                 return holder
             await asyncio.sleep(POLL_S)
-        raise NotFound(f"no node proves that it holds Instance {name}", hint=f"ask `veil why instance/{name}`")
+        raise NotFound(f"no node proves that it holds Pod {name}", hint=f"ask `veil why {name}`")
 
     def places_of(self, workload: ObjectId) -> Places:
         """Returns holder and status of each replica of a workload, or of each run of a task."""

@@ -22,5 +22,5 @@ def locate_instance(instance: Obj) -> tuple[PeerId, ReplicaKey]:
     """Returns the node that ``instance`` is shown on, and its replica. Raises NotFound while it is placed nowhere."""
     peer = instance.get("status", {}).get("peer", "")
     if not peer:
-        raise NotFound(f"Instance {metadata_of(instance)['name']} is not placed yet", hint="see `veil describe instance`")
+        raise NotFound(f"Pod {metadata_of(instance)['name']} is not placed yet", hint="see `veil describe pod`")
     return parse_peer_id(peer), replica_of(instance)

@@ -56,5 +56,5 @@ class PresentReplicas:
 
     def _require_present(self, key: ReplicaKey) -> ReplicaKey:
         if self._is_outlived(key.object_id):
-            raise NotFound("this replica belongs to a deleted namespace of the same name", hint="see `veil get instances`")
+            raise NotFound("this replica belongs to a deleted namespace of the same name", hint="see `veil get pods`")
         return key

@@ -163,7 +163,7 @@ class LendingDesk:
         if settings.quota:
             yield f"VEIL_NODE_QUOTA admits at most {settings.quota} replicas of one owner"
         if settings.instances:
-            yield f"VEIL_NODE_INSTANCES admits at most {settings.instances} instances"
+            yield f"VEIL_NODE_INSTANCES admits at most {settings.instances} Pods"
         if percent := settings.secret_reserve_percent:
             effect = f"withholds up to {percent} % from guests" if terms.share is None else "has no effect on a share"
             yield f"VEIL_SECRET_RESERVE_PERCENT {effect}"

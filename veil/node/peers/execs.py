@@ -383,8 +383,8 @@ async def _ask_for_change(mesh: Mesh, peer: PeerId, protocol: str, question: Mes
         await _ask(mesh, peer, protocol, question)
     except (MeshUnavailable, DeadlineExceeded) as error:
         raise DeadlineExceeded(
-            f"whether the Instance's node has done it is not known: {error.message}",
-            hint="look at the Instance with `veil describe` before you repeat it",
+            f"whether the Pod's node has done it is not known: {error.message}",
+            hint="look at the Pod with `veil describe` before you repeat it",
         ) from error
 
 

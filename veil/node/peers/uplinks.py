@@ -49,4 +49,4 @@ class HomeUplinks:
                     address = ServiceAddress(peer=peer, hosts=(self._own_host,), port=self._carrier.port, token=address.token)
                 return await request_uplink(me, self._member.cluster, address, key)
         except Failed as error:
-            raise MeshUnavailable(f"the Instance's node does not answer: {error}", hint="see `veil doctor`") from error
+            raise MeshUnavailable(f"the Pod's node does not answer: {error}", hint="see `veil doctor`") from error

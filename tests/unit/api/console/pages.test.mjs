@@ -136,7 +136,7 @@ test("an event leads to what it is about", () => {
   const about = (kind, name, more) => subjectOf({ ...object("e"), of: name, names: new Set([name]), involvedObject: { kind, name }, ...more });
   assert.deepEqual(about("KeyEpoch", "epoch-2"), { text: "epoch-2", to: ["keys", "epoch-2"] });
   assert.deepEqual(about("Operator", "0xab").to, ["members"]);
-  assert.deepEqual(about("Instance", "web-0", { of: "web", names: new Set(["web-0", "web-1"]) }), { text: "default/web: 2 instances", to: ["workloads", "default", "web"] });
+  assert.deepEqual(about("Instance", "web-0", { of: "web", names: new Set(["web-0", "web-1"]) }), { text: "default/web: 2 Pods", to: ["workloads", "default", "web"] });
 });
 
 test("what needs somebody is counted first", () => {

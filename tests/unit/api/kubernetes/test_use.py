@@ -107,7 +107,7 @@ async def test_what_runs_without_figures_is_named_and_gets_no_zeros(
 
 
 async def test_a_node_without_it_is_named_as_the_cause(served: FakeNode, tmp_path: Path) -> None:
-    with pytest.raises(NotFound, match="does not report what instances use"):
+    with pytest.raises(NotFound, match="does not report what Pods use"):
         await run_top(tmp_path / "config", served.socket)
 
 

@@ -60,7 +60,7 @@ def test_the_passing_reasons_exist() -> None:
 async def test_the_wait_has_an_end(veil: Veil, meanwhile: Meanwhile, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(starting, "POLL_S", starting.START_WAIT_S / 2)
     pauses = meanwhile()
-    assert "has no instance yet" in (await veil("logs", "hello")).err
+    assert "has no Pod yet" in (await veil("logs", "hello")).err
     assert sum(pauses) == starting.START_WAIT_S
 
 

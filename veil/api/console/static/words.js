@@ -56,8 +56,8 @@ export const instanceState = ({ status }) => {
 export const sourceOf = ({ metadata }) => metadata.labels?.["veil.dev/gitsource"];
 
 /** A reason's advice for one workload, with a command that can be pasted. A sync would undo a change that is not in Git. */
-export const adviceFor = (todo, workload, instance = `workload/${workload.metadata.name}`) => {
-  const advice = todo?.replace("logs INSTANCE", `logs ${instance} -n ${workload.metadata.namespace}`);
+export const adviceFor = (todo, workload, instance = workload.metadata.name) => {
+  const advice = todo?.replace("logs POD", `logs ${instance} -n ${workload.metadata.namespace}`);
   return sourceOf(workload) ? advice?.replace("apply it again", "commit it to Git") : advice;
 };
 
@@ -144,7 +144,7 @@ export const subjectOf = ({ metadata: { namespace }, of, names, involvedObject: 
   if (kind === "Operator") return { text: "own transactions", to: [PLACES.Operator] };
   if (kind === "ClusterPolicy") return { text: "the policy", to: [PLACES.ClusterPolicy] };
   if (kind in PLACES) return { text: name, to: [PLACES[kind], name] };
-  return { text: `${namespace}/${names.size > 1 ? `${of}: ${names.size} instances` : name}`, to: [kind === "GitSource" ? "sources" : "workloads", namespace, of] };
+  return { text: `${namespace}/${names.size > 1 ? `${of}: ${names.size} Pods` : name}`, to: [kind === "GitSource" ? "sources" : "workloads", namespace, of] };
 };
 
 /** The one row of a crash loop stands for these too. */

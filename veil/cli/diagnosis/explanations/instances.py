@@ -140,7 +140,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "RuntimeClassUnavailable": (
         Cause.CONTAINER,
         "Its node has stopped offering the runtime class that it needs.",
-        "Ask the node's operator to add the class to VEIL_RUNTIMES, or to drain the node. `veil get instances` names the node.",
+        "Ask the node's operator to add the class to VEIL_RUNTIMES, or to drain the node. `veil get pods -o wide` names it.",
     ),
     "HostForbidden": (
         Cause.CONTAINER,
@@ -152,7 +152,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
         Cause.CONTAINER,
         "It uses a hostPort or hostNetwork, which the node's operator allows only for the operator's own namespaces.",
         "Select nodes whose labels offer it (docs/how-to/connect-workloads.md), or ask the node's operator. `veil get "
-        "instances` names the node.",
+        "pods -o wide` names the node.",
     ),
     "NetworkUnavailable": (
         Cause.CONTAINER,
@@ -161,8 +161,8 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     ),
     "PortTaken": (
         Cause.CONTAINER,
-        "Another instance on its node uses the same hostPort.",
-        "Use another hostPort, or set antiAffinity to spread the replicas. In a rollout, wait: Veil stops the old instance.",
+        "Another Pod on its node uses the same hostPort.",
+        "Use another hostPort, or set antiAffinity to spread the replicas. In a rollout, wait: Veil stops the old Pod.",
     ),
     "CopiesMissing": (
         Cause.NODE_LOST,
@@ -186,12 +186,12 @@ HELD: dict[str, tuple[Cause, str, str]] = {
     "MinimumReplicasUnavailable": (
         Cause.IN_PROGRESS,
         "Too few replicas of the Deployment are ready.",
-        "Run `veil get instances`, then `veil why` for one that is not ready.",
+        "Run `veil get pods`, then `veil why` for one that is not ready.",
     ),
     "Paused": (
         Cause.IN_PROGRESS,
         "It is paused (spec.paused), so Veil starts no new replicas.",
-        "Run `veil rollout resume workload/NAME`, or remove spec.paused from the manifest.",
+        "Run `veil rollout resume NAME`, or remove spec.paused from the manifest.",
     ),
 }
 

@@ -6,7 +6,7 @@ SERVICES: dict[str, tuple[Cause, str, str]] = {
     "NoneReady": (
         Cause.CONTAINER,
         "No replica behind its name is ready. Connections wait for a while, and are then reset.",
-        "Run `veil why workload/NAME` for the workload that should answer.",
+        "Run `veil why NAME` for the workload that should answer.",
     ),
     "NoneSelected": (
         Cause.SERVICE,

@@ -132,7 +132,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         Cause.DECRYPTION_UNCHECKED,
         "Only the minimum of committee members answered, so one of them could have changed the decision unnoticed.",
         "Bring the other committee members back before the next placement. If one has left permanently, make new keys without "
-        "it (`veil doctor` names it). `veil audit INSTANCE` checks everything except the decryption.",
+        "it (`veil doctor` names it). `veil audit POD` checks everything except the decryption.",
     ),
     "DecryptionDisputed": (
         Cause.DECRYPTION_DISPUTED,
@@ -169,7 +169,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "InstancesMissing": (
         Cause.IN_PROGRESS,
-        "The controller has not created the workload's instances yet, or this node has not heard of them.",
+        "The controller has not created the workload's Pods yet, or this node has not heard of them.",
         "Wait. If this persists, check ControllersRunning in `veil doctor`, and ask a home node of the namespace.",
     ),
     "Withheld": (

@@ -155,7 +155,7 @@ class PodAgent:
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
         """Raises NotFound: only an account with rights on machines learns what a pod holds of the disk."""
-        raise NotFound("this node does not measure what its instances hold of the disk")
+        raise NotFound("this node does not measure what its Pods hold of the disk")
 
     async def keep_claims(self, kept: KeptData) -> None:
         """Removes the claims that are not to be ``kept``, and that no Instance here has. Raises VeilError."""

@@ -126,4 +126,4 @@ def _only_container(desired: DesiredInstance) -> str:
 
 
 def _which_of(names: Sequence[str]) -> InvalidInput:
-    return InvalidInput(f"the Instance has several containers: {', '.join(names)}", hint="name one with --container")
+    return InvalidInput(f"the Pod has several containers: {', '.join(names)}", hint="name one with --container")

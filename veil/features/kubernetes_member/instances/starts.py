@@ -101,7 +101,7 @@ class PodStarts:
             return StartDelay(WAIT_S)
         claims = {claim_name(volume) for volume in plan.volumes if volume.kind is VolumeKind.CLAIM}
         if claims and holds_claims(self._workloads.deleted_pods(), claims):
-            return StartDelay(WAIT_S, VOLUME_UNAVAILABLE, "an earlier instance may still use one of its volumes")
+            return StartDelay(WAIT_S, VOLUME_UNAVAILABLE, "an earlier Pod may still use one of its volumes")
         if view.controller is not None:
             since_s = self._stopped_s.setdefault(key, self._clock.monotonic_s())
             if (left_s := since_s + RESUME_S - self._clock.monotonic_s()) > 0:

@@ -47,7 +47,7 @@ class PodMeter:
                 log.warning("the cluster has no metrics server that answers (metrics.k8s.io): %s", error.message)
             self._has_warned = True
             raise RuntimeUnavailable(
-                "this node does not measure what its instances use", hint="its operator finds the reason in the node's log"
+                "this node does not measure what its Pods use", hint="its operator finds the reason in the node's log"
             ) from error
         return [
             Used(

@@ -8,7 +8,7 @@ from veil.model.wire.needs import Feature, GpuWish, MachineNeeds
 
 _NEVER_GIVEN: dict[str, str] = {
     Feature.IMAGE_FILES: "a claim of the class image-files",
-    Feature.LOOPBACK_CALLS: "a probe or hook that connects to an Instance without a network",
+    Feature.LOOPBACK_CALLS: "a probe or hook that connects to a Pod without a network",
     Feature.SERVER_DEADLINE: "activeDeadlineSeconds with restartPolicy Always",
     Feature.COUNTED_RESTARTS: "backoffLimit or podFailurePolicy for several containers with restartPolicy OnFailure",
     Feature.MANY_FAILURE_RULES: "a podFailurePolicy with this many rules",

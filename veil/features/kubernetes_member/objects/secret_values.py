@@ -28,7 +28,7 @@ class SecretValues:
         """Returns the Secret, or nothing without values. Raises Forbidden where they do not fit."""
         if sum(map(len, self._keys)) > SECRET_MAX_BYTES:
             raise Forbidden(
-                f"this node takes at most {SECRET_MAX_BYTES} bytes of variables and files for an Instance",
+                f"this node takes at most {SECRET_MAX_BYTES} bytes of variables and files for a Pod",
                 hint="put large files into the image",
             )
         values = {name: value for value, name in self._keys.items()}

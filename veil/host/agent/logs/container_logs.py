@@ -133,11 +133,11 @@ class Logs:
             return container
         if container or not names:
             raise NotFound(
-                f"no logs of {f'container {container}' if container else 'this Instance'} on its node",
+                f"no logs of {f'container {container}' if container else 'this Pod'} on its node",
                 hint="it has not been started yet, or the container has another name",
             )
         if len(names) > 1:
-            raise InvalidInput(f"the Instance has several containers: {', '.join(names)}", hint="name one with --container")
+            raise InvalidInput(f"the Pod has several containers: {', '.join(names)}", hint="name one with --container")
         return names[0]
 
     def tend(self, now_s: float) -> int:

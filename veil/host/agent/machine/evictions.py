@@ -132,7 +132,7 @@ class Evictions:
         if disk_is_short and self._none_is_leaving(plans):
             images = await image_shares(self._runtime, plans)
             if (worst := most_over(measured, images)) is not None:
-                message = "the node's disk is nearly full and this instance was furthest above its request"
+                message = "the node's disk is nearly full and this Pod was furthest above its request"
                 self._evict(worst, Eviction(f"{message}, with its image" if images[worst] else message, for_the_node=True))
         return parts_of((plan, held) for _, plan, held in measured)
 
@@ -159,10 +159,10 @@ class Evictions:
         if not plans or not self._none_is_leaving(plans):
             return parts
         if short and self.account.needs_eviction() and (worst := most_over(measured, {})) is not None:
-            why = "the disk that the node lends is nearly full and this instance was furthest above its request"
+            why = "the disk that the node lends is nearly full and this Pod was furthest above its request"
             self._evict(worst, Eviction(why, for_the_node=True))
         elif sum((images := await image_shares(self._runtime, plans, self._images.of_guests)).values()) > allowed_bytes:
-            why = "the guests' images are larger than the disk that the node lends, and this instance had the largest"
+            why = "the guests' images are larger than the disk that the node lends, and this Pod had the largest"
             self._evict(max(images, key=lambda key: (images[key], key)), Eviction(why, for_the_node=True))
         return parts
 
@@ -269,10 +269,10 @@ async def _heaviest(
     """
     if pressure is Pressure.MEMORY:
         least = EVICTED_MIN_BYTES
-        why = "the node's memory is nearly used up and this instance was furthest above its request"
+        why = "the node's memory is nearly used up and this Pod was furthest above its request"
     else:
         least = EVICTED_MIN_PIDS
-        why = "the node's process ids are nearly used up and this instance had the most"
+        why = "the node's process ids are nearly used up and this Pod had the most"
     taken = {key: await _excess_use(runtime, plan, pressure) for key, plan in plans.items()}
     worst = max(taken, key=lambda key: (taken[key], key), default=None)
     return (worst, why) if worst is not None and taken[worst] >= least else None

@@ -107,7 +107,7 @@ class Gpus:
             chosen = assign([request, *others], free)[0]
             if len(chosen) < request.gpu_count:  # its tenant reads this, so it says nothing of the machine
                 raise Conflict(
-                    "this node has fewer free GPUs than the instance asks for", hint="its operator sees them with `veil doctor`"
+                    "this node has fewer free GPUs than the Pod asks for", hint="its operator sees them with `veil doctor`"
                 )
             chosen.sort(key=self.inventory.gpus.index)
             ids = frozenset(id for gpu in chosen for id in gpu.ids)

@@ -67,7 +67,7 @@ ATTACHED_AT_ONCE = 12
 ATTACH_MAX_S = 900.0
 
 REFUSED_NAMED = 3
-REACHED = "Instances reach the internet, and their namespace by name; the node's operator can allow more (VEIL_NETWORK_ALLOW)"
+REACHED = "Pods reach the internet, and their namespace by name; the node's operator can allow more (VEIL_NETWORK_ALLOW)"
 
 
 class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -172,14 +172,14 @@ class RuntimeNetworks:
         """
         if not network.own:
             raise ContainerFailed(
-                "this node's runtime cannot keep other organisations' instances out of its operator's networks",
+                "this node's runtime cannot keep other organisations' Pods out of its operator's networks",
                 hint="run it on a node with containerd",
             )
         if network.uplink is not None:
-            raise ContainerFailed("this node's runtime gives no instance an uplink", hint="run it on a node with containerd")
+            raise ContainerFailed("this node's runtime gives no Pod an uplink", hint="run it on a node with containerd")
         if network.shared:
             raise ContainerFailed(
-                "this node's runtime gives each container its own network, but this instance's containers have to share one",
+                "this node's runtime gives each container its own network, but this Pod's containers have to share one",
                 hint="run it on a node with containerd, or with one container or hostNetwork",
             )
 
@@ -349,7 +349,7 @@ class Networks:
         record = self._records.get(network.home.name)
         if record is not None and self._is_made(network.home / NAMESPACE):
             if network.reach is not None and self._is_on_bridge(record):
-                raise ContainerFailed("the instance's network has no firewall", hint="delete the instance")
+                raise ContainerFailed("the Pod's network has no firewall", hint="delete the Pod")
             updated = msgspec.structs.replace(record, own=network.own, reach=network.reach or msgspec.UNSET)
             if updated != record:  # its namespace has another owner now, or its site other rules
                 await self._remember(network.home, updated)
@@ -443,7 +443,7 @@ class Networks:
         for port in network.ports:
             if (port.protocol, port.host_port) in taken:
                 raise Conflict(
-                    f"another instance uses port {port.host_port}/{port.protocol} of this node",
+                    f"another Pod uses port {port.host_port}/{port.protocol} of this node",
                     hint="use another hostPort, or antiAffinity, so that replicas go to different nodes",
                 )
 

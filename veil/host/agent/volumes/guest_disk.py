@@ -58,7 +58,7 @@ def check_size(directory: Path, disk_bytes: int | None) -> str:
         )
     if _holds_anything(disk) and disk.used_bytes() > size_for(disk_bytes):
         return (
-            f"guests hold {disk.used_bytes() // MIB}Mi of disk: what is above the share comes back as their instances end, "
+            f"guests hold {disk.used_bytes() // MIB}Mi of disk: what is above the share comes back as their Pods end, "
             "and seven days after they delete their claims"
         )
     return ""

@@ -150,9 +150,7 @@ def _table_of(message: NetlinkMessage) -> str:
 
 
 def _missing() -> NotFound:
-    return NotFound(
-        "nft is not installed on this machine, and the node needs it to keep instances apart", hint="install nftables"
-    )
+    return NotFound("nft is not installed on this machine, and the node needs it to keep Pods apart", hint="install nftables")
 
 
 async def _nft(*arguments: str, given: str = "") -> str:

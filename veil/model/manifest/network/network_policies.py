@@ -340,9 +340,9 @@ def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
 
 
 _FOREIGN = {
-    "from": "means other namespaces, whose instances never reach this one: remove it. Their clients can come in at a Service of "
+    "from": "means other namespaces, whose Pods never reach this one: remove it. Their clients can come in at a Service of "
     "type LoadBalancer, and are allowed by ipBlock",
-    "to": "means other namespaces, which instances of this one never reach: remove it. What they offer at an address outside is "
+    "to": "means other namespaces, which Pods of this one never reach: remove it. What they offer at an address outside is "
     "allowed by ipBlock",
 }
 

@@ -154,7 +154,7 @@ async def test_the_disk_runs_short(host: Any) -> None:
     assert len(host.running()) == 4, "that was enough"
     machine.disk_used_bytes = machine.disk_total_bytes - 850 * MB
     await host.until(lambda: host.status(2).reason == EVICTED, 12)
-    assert host.status(2).message == "the node's disk is nearly full and this instance was furthest above its request"
+    assert host.status(2).message == "the node's disk is nearly full and this Pod was furthest above its request"
     assert len(host.running()) == 3
     await asyncio.sleep(30)
     assert len(host.running()) == 3, "1150 MB of 10 GB are free"
@@ -211,10 +211,7 @@ async def test_who_brought_a_large_image_goes_before_who_wrote_less(host: Any) -
     machine.unpacked_bytes = {"docker.io/library/large:1": 1100 * MB, "docker.io/library/app:1": 5 * MB}
     machine.disk_total_bytes, machine.disk_used_bytes, machine.image_bytes = 10 << 30, (10 << 30) - 100 * MB, 1100 * MB
     await host.until(lambda: host.status(3).reason == EVICTED, 12)
-    assert (
-        host.status(3).message
-        == "the node's disk is nearly full and this instance was furthest above its request, with its image"
-    )
+    assert host.status(3).message == "the node's disk is nearly full and this Pod was furthest above its request, with its image"
     assert host.running() == {host.id(1), host.id(2)}, "550 MB each, and 505"
     await host.until(lambda: host.status(2).reason == EVICTED, 12)
     await host.until(lambda: "large:1" not in machine.images, 12)

@@ -109,7 +109,7 @@ async def test_each_gpu_goes_to_one_container_also_after_a_restart(host: Any, ma
     assert machine.offer(3)
     host.want(leaving, *machine.accepted.values())
     await host.until(lambda: host.status(3).reason == GPU_UNAVAILABLE)
-    assert host.status(3).message == "this node has fewer free GPUs than the instance asks for"
+    assert host.status(3).message == "this node has fewer free GPUs than the Pod asks for"
     await machine.run(1, 3)
     assert machine.given(3) == free
 

@@ -76,7 +76,7 @@ async def test_a_port_is_one_instances(host: Any) -> None:
     await host.until(lambda: host.status(1).phase == "Running")
     host.want(listening(host, 1, hostPort=8080), listening(host, 2, hostPort=8080))
     await host.until(lambda: host.status(2).reason == PORT_TAKEN)
-    assert "another instance uses port 8080/tcp of this node" in host.status(2).message
+    assert "another Pod uses port 8080/tcp of this node" in host.status(2).message
     host.want(listening(host, 2, hostPort=8080))
     await host.until(lambda: host.status(2).phase == "Running", 3)
     assert list(host.links.attached) == [host.key(2).text]

@@ -13,7 +13,7 @@ const COLUMNS = {
 
 /** The newest events of one object. */
 export const Happened = ({ events }) => events.length > 0 && html`<h2>What happened</h2><${List} label="What happened" rows=${together(events).slice(0, OF_ONE_MAX)}
-  columns=${{ ...COLUMNS, About: ({ names, involvedObject }) => (names.size > 1 ? `${names.size} instances` : involvedObject.name) }} />`;
+  columns=${{ ...COLUMNS, About: ({ names, involvedObject }) => (names.size > 1 ? `${names.size} Pods` : involvedObject.name) }} />`;
 
 export const Events = () => {
   const events = useAll("events"), told = useMemo(() => together(events.list), [events]);

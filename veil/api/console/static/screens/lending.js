@@ -21,7 +21,7 @@ const Guests = ({ go }) => {
   return html`<h2>Guests <span class="note">on your organisation's machines; open one for its log</span></h2><${Away} of=${guests} />
     <${Table} label="Guests" rows=${guests.list.toSorted((first, second) => nameOf(first).localeCompare(nameOf(second)))} empty=${guests.whole && "No other organisation runs anything here."}
       open=${({ metadata }) => go("logs", metadata.namespace, metadata.name)} columns=${[
-        ["Instance", nameOf], ["Borrower", ({ metadata }) => metadata.labels[BORROWER], "24%"], ["State", (guest) => html`<${Mark} state=${instanceState(guest)} />`, "7.5rem"],
+        ["Pod", nameOf], ["Borrower", ({ metadata }) => metadata.labels[BORROWER], "24%"], ["State", (guest) => html`<${Mark} state=${instanceState(guest)} />`, "7.5rem"],
         ["Node", ({ status }) => status?.node, "14%", "minor"], ["CPU", (guest) => use.get(nameOf(guest))?.cpu, "5rem", "minor"], ["Memory", (guest) => use.get(nameOf(guest))?.memory, "6rem", "minor"],
       ]} />`;
 };

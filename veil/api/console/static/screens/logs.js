@@ -60,7 +60,7 @@ export const LastLines = ({ namespace, name }) => {
 const OfWorkload = ({ namespace, name }) => {
   const instances = useObjects(`${API}/namespaces/${namespace}/instances?labelSelector=${encodeURIComponent(`veil.dev/workload=${name}`)}`);
   const begun = instances.list.filter(({ status }) => status?.phase && status.phase !== "Pending"), waiting = instances.list.length - begun.length;
-  return html`${waiting > 0 && html`<p class="note">${waiting} of ${instances.list.length} instances have not begun: <a href=${`#workloads/${namespace}/${name}`}>why</a></p>`}
+  return html`${waiting > 0 && html`<p class="note">${waiting} of ${instances.list.length} Pods have not begun: <a href=${`#workloads/${namespace}/${name}`}>why</a></p>`}
     <${Text} namespace=${namespace} names=${begun.map(({ metadata }) => metadata.name).sort()} />`;
 };
 

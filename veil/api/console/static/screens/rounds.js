@@ -9,7 +9,7 @@ const SIGNS = { ok: "✓", lie: "✗ a lie:", missing: "missing:", skipped: "ski
 const ofWhat = ({ instance }) => (instance ? `${instance.metadata.namespace}/${instance.metadata.name}` : "hidden");
 
 const COLUMNS = [
-  ["Instance", ofWhat],
+  ["Pod", ofWhat],
   ["Node", ({ instance }) => instance?.status.node, "8rem"],
   ["Placement", ({ metadata }) => metadata.name, "12rem", "minor"],
   ["Block", ({ spec }) => spec.block, "8rem", "minor"],

@@ -65,7 +65,7 @@ export const Workload = ({ namespace, name, go, words }) => {
   const { answer: related, problem } = useAnswer(workload && around.known && `/workload/${namespace}/${name}?kinds=${RELATED.filter((plural) => around[plural])}`);
   const metrics = usePolled(workload && `/apis/metrics.k8s.io/v1beta1/namespaces/${namespace}/pods?${select}`), rounds = usePolled(workload && `${here}/workloads/${name}/rounds`);
   const waiting = useMemo(() => reasons(instances.list), [instances]), state = workload && fares(workload);
-  const [filter, found] = useFilter(instances.list, "instances", ({ metadata, status }) => `${metadata.name} ${status?.phase} ${status?.node} ${status?.reason}`);
+  const [filter, found] = useFilter(instances.list, "Pods", ({ metadata, status }) => `${metadata.name} ${status?.phase} ${status?.node} ${status?.reason}`);
   return html`<h1>${namespace}/${name}</h1><${Away} of=${workloads} />
     ${workloads.whole && !workload && html`<p role="status">There is no such workload.</p>`}
     ${workload && html`<${Facts} facts=${{ State: html`<${Mark} state=${state.state} /> ${state.message}`, Ready: readiness(workload), Kind: related?.kind, Image: imagesOf(workload),
@@ -77,8 +77,8 @@ export const Workload = ({ namespace, name, go, words }) => {
     <p role="status">${done}</p><${Problem} text=${!workloads.away && problem} />
     ${workload && waiting.map((found) => html`<${Why} key=${found.reason} found=${found} words=${words} workload=${workload} mayReadLog=${around.log} />`)}
     ${related && html`<${Related} of=${related} />`}
-    ${around.instances !== false && html`<h2>Instances</h2>${instances.list.length > FILTERED_FROM && html`<div class="bar">${filter}</div>`}
-      <${Table} label="Instances" columns=${instanceColumns(used(metrics), around)} rows=${found} open=${around.log ? ({ metadata }) => go("logs", namespace, metadata.name) : null} empty=${instances.whole && "no instance"} />`}
+    ${around.instances !== false && html`<h2>Pods</h2>${instances.list.length > FILTERED_FROM && html`<div class="bar">${filter}</div>`}
+      <${Table} label="Pods" columns=${instanceColumns(used(metrics), around)} rows=${found} open=${around.log ? ({ metadata }) => go("logs", namespace, metadata.name) : null} empty=${instances.whole && "no instance"} />`}
     <${Use} metrics=${metrics} />
     ${rounds.length > 0 && html`<h2>Searches for a node</h2><${List} label="Searches for a node" columns=${ROUNDS} rows=${rounds.slice(0, ROUNDS_SHOWN)} />`}
     ${rounds.length > ROUNDS_SHOWN && html`<p class="note">and ${rounds.length - ROUNDS_SHOWN} before</p>`}

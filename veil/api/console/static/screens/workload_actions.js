@@ -27,9 +27,9 @@ export const WorkloadActions = ({ workload, related, may, go, done }) => {
   const remove = () => ask(path, { method: "DELETE", body: JSON.stringify({ preconditions: { uid } }) }).then(() => go("workloads"));
   const fromGit = source && html`<p class="wait">It comes from Git, whose next sync can revert this.</p>`;
   return html`${may.scale && related?.scales && html`<${Scale} workload=${workload} autoscaled=${related.autoscalers.length > 0} run=${scale}>${fromGit}<//>`}
-    ${may.patch && related?.rollsOut && html`<${Action} label="Restart" title=${`Restart ${name}?`} run=${restart}><p>New instances replace all present ones, as in an update. Claims keep their data, and other volumes start empty.</p><//>`}
+    ${may.patch && related?.rollsOut && html`<${Action} label="Restart" title=${`Restart ${name}?`} run=${restart}><p>New Pods replace all present ones, as in an update. Claims keep their data, and other volumes start empty.</p><//>`}
     ${may.update && related?.rollsOut && html`<${Action} label="Undo" title=${`Undo a change of ${name}?`} run=${undo}><${Revisions} path=${own} /><p>The number of replicas and the data stay as they are.</p>${fromGit}<//>`}
     ${may.delete && html`<${Action} key=${uid} destroys label="Delete" title=${`Delete ${namespace}/${name}?`} confirmBy=${name} run=${remove}>
-      <p>All its instances stop. You cannot undo this.</p>
+      <p>All its Pods stop. You cannot undo this.</p>
       ${spec.claimsEndWithWorkload ? html`<p class="bad">Its claims are deleted with it.</p>` : related?.claims.length > 0 && html`<p>Its claims keep their data.</p>`}${fromGit}<//>`}`;
 };
