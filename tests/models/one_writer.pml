@@ -7,6 +7,7 @@
  * The model has no clock. A machine reads blocks when it likes, takes the chain for standing when it likes, and pauses between
  * any two steps. A transaction is mined at any later time, or never. That covers standstills, cut lines and restarts.
  * It leaves out reorganisations, ledgers of several objects, and that a long recording takes several transactions.
+ * The owner's machines are honest, and stay within the bounds for which members refuse an update (checking.py).
  *
  * -DWRITES=n     how many writes begin
  * -DUPDATES_MAX  how many updates of the ledger are signed

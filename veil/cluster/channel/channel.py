@@ -39,7 +39,7 @@ from veil.cluster.channel.standby.writer import NamespaceWriter
 from veil.cluster.channel.state import ChannelState
 from veil.cluster.channel.writing import Writing
 from veil.cluster.mesh.ports import Mesh
-from veil.errors import Conflict, StorageUnavailable, VeilError
+from veil.errors import Conflict, LimitExceeded, StorageUnavailable, VeilError
 from veil.model.store.projection import Projection
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.channel import Row
@@ -254,6 +254,9 @@ class Channel:
                     await settle(row)
                 except Conflict:
                     return False  # another writer has changed it on the chain since
+                except LimitExceeded as error:
+                    log.warning("object 0x%s is not on the chain: %s", row.object_id.hex(), error.message)
+                    return False
                 return True
 
         return sum(await asyncio.gather(*(write(settle, row) for settle, row in mine)))

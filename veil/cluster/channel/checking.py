@@ -15,8 +15,9 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from veil.base.types import Address, NamespaceId, PeerId
+from veil.base.types import Address, NamespaceId, ObjectId, PeerId
 from veil.cluster.channel.authority import Authority, Seat, majority, organisation_seats, standby_majority
+from veil.cluster.channel.generations import FILLED_MAX, is_in_reach
 from veil.cluster.channel.signatures import ChannelSignatures
 from veil.errors import ChainUnavailable, DeadlineExceeded, Forbidden, SignatureInvalid, Untrusted
 from veil.model.store.projection import Projection
@@ -94,6 +95,17 @@ class Checking:
             raise _not_a_writer(self._writer_of(attested), attested.update)
         if self._newest_block < block:
             raise Untrusted(f"update {attested.update.number} names block {block}, which this node has not read")
+        if not self.are_in_reach(rows):
+            raise _too_far_ahead(attested.update)
+
+    def are_in_reach(self, rows: Iterable[Row]) -> bool:
+        """True unless a row takes its object further than FILLED_MAX ahead of the chain. What this node has already passes."""
+        for row in rows:
+            key = (row.kind, ObjectId(row.object_id))
+            is_new = row.generation > self._projection.last_generation(*key)
+            if is_new and not is_in_reach(row.generation, self._projection.anchored_generation(*key)):
+                return False
+        return True
 
     def needed_block(self, update: Update, rows: Collection[Row]) -> int:
         """Returns the block that this node must have read before it takes the update.
@@ -114,10 +126,12 @@ class Checking:
         return is_earlier and not (is_built_on and self.writer_counts(head, ()))
 
     def check_proposal(self, proposal: Attested) -> None:
-        """Checks that the writer may make a new update. Raises SignatureInvalid, Forbidden."""
+        """Checks that the writer may make this new update. Raises SignatureInvalid, Forbidden, Untrusted."""
         writer = self._writer_of(proposal)
         if not self.may_write(writer, proposal.update):
             raise _not_a_writer(writer, proposal.update)
+        if not self.are_in_reach(proposal.update.rows):
+            raise _too_far_ahead(proposal.update)
 
     def may_write(self, account: Address, update: Update, rows: Collection[Row] = ()) -> bool:
         """True if the registry would accept the update's changes, and these further ``rows``, from ``account`` now."""
@@ -193,3 +207,7 @@ def _not_a_writer(account: Address, update: Update) -> Forbidden:
         f"{account} may not write in the namespace 0x{update.namespace.hex()}",
         hint="sign with the account that may do this, or ask its owner",
     )
+
+
+def _too_far_ahead(update: Update) -> Untrusted:
+    return Untrusted(f"update {update.number} has an object that is more than FILLED_MAX={FILLED_MAX} generations ahead")

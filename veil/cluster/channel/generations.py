@@ -6,6 +6,7 @@ chain odd ones: the higher one counts, and no number is used twice.
 """
 
 from veil.base.types import Generation
+from veil.errors import LimitExceeded
 
 AHEAD_MAX = 256
 """How far the channel's generations may be ahead of the chain's.
@@ -33,3 +34,21 @@ when blocks come again. The second stays empty, so that the chain counts the cha
 def on_standby(last: int, anchored: int) -> Generation:
     """Returns the generation after ``last`` in a standby channel, where the chain has stopped at ``anchored``."""
     return Generation(max(last + 1, anchored + STANDBY_GAP))
+
+
+FILLED_MAX = 65_536
+"""How far ahead of the chain a member accepts an object. On standby that is a change every 15 s for eleven days."""
+
+
+def is_in_reach(generation: int, anchored: int) -> bool:
+    """True if a ledger may have ``generation`` for an object that the chain has at ``anchored``."""
+    return generation - anchored <= FILLED_MAX
+
+
+def to_fill(last: int, to: int) -> range:
+    """Returns the generations that take the registry from ``last`` to ``to``. Raises LimitExceeded."""
+    if to > on_chain(in_channel(last + FILLED_MAX)):  # a transaction goes a little beyond the ledger
+        raise LimitExceeded(
+            f"the chain lacks {to - last} generations of the object, and FILLED_MAX is {FILLED_MAX}", hint="use another name"
+        )
+    return range(last + 1, to + 1)

@@ -126,6 +126,8 @@ class Proposing:
             )
             if drafted.update is None:
                 return drafted.outcomes
+            if not self._checking.are_in_reach(drafted.update.rows):
+                raise TooFewReceipts("members would refuse an object that is so far ahead of the chain")
             own[drafted.update.rows] = drafted.outcomes
             proposal = Attested(update=drafted.update, signature=await self._signatures.write(drafted.update))
             try:

@@ -16,7 +16,7 @@ from tenacity import retry, retry_if_exception, stop_after_attempt, wait_random
 from veil.base.types import Generation, NamespaceId, ObjectId, namespace_of
 from veil.cluster.chain.ports import ObjectChain
 from veil.cluster.channel.drafting import is_recorded
-from veil.cluster.channel.generations import in_channel, on_chain
+from veil.cluster.channel.generations import in_channel, on_chain, to_fill
 from veil.cluster.channel.ledger import Key
 from veil.errors import Conflict, NotFound
 from veil.model.store.projection import Projection
@@ -41,7 +41,7 @@ def next_envelopes(last: int, seen: ObjectRow | None, envelope: bytes, *, to: in
     """
     is_same_template = seen is not None and same_template(seen.envelope, envelope)
     since = seen.template_generation if seen is not None and is_same_template else to
-    return [envelope if number >= since else b"" for number in range(last + 1, to + 1)]
+    return [envelope if number >= since else b"" for number in to_fill(last, to)]
 
 
 def _was_overtaken(error: BaseException) -> bool:
@@ -54,8 +54,8 @@ def _missing(row: Row, last: int) -> list[bytes]:
     A deleted object gets its generations too, so that the next object of that name begins where the deletion does not hide it.
     """
     if not row.envelope:
-        return [b""] * (row.generation - 1 - last) if row.template_block == EVERY_BLOCK else []
-    return [row.envelope if number >= row.template_generation else b"" for number in range(last + 1, row.generation + 1)]
+        return [b""] * len(to_fill(last, row.generation - 1)) if row.template_block == EVERY_BLOCK else []
+    return [row.envelope if number >= row.template_generation else b"" for number in to_fill(last, row.generation)]
 
 
 class Settling:

@@ -14,6 +14,7 @@ from veil.base.types import Generation, NamespaceId, namespace_of
 from veil.cluster.chain.ports import ObjectChain
 from veil.cluster.chain.standstill import Standstill
 from veil.cluster.channel.drafting import ObjectChange, draft, is_recorded, stale
+from veil.cluster.channel.generations import FILLED_MAX, is_in_reach
 from veil.cluster.channel.remarks import MAY_COUNT
 from veil.cluster.channel.standby.endings import check_ending
 from veil.cluster.channel.standby.joining import Joining
@@ -91,6 +92,8 @@ class NamespaceWriter:
             if isinstance(outcome, VeilError):
                 raise outcome
             assert drafted.update is not None, "a generation without an update"
+            if not is_in_reach(outcome, self._projection.anchored_generation(*change.key)):
+                raise self._waits(f"the object has FILLED_MAX={FILLED_MAX} generations that wait for a block")
             check_ending(change, self._projection.object(*change.key), outcome)
             await self._await_copy(await self._signing.sign(drafted.update, events=events, is_open=True))
         return outcome

@@ -1,0 +1,97 @@
+"""What a namespace's owner signs into its ledger stops no other member, and binds no later owner."""
+
+from unittest.mock import AsyncMock
+
+import pytest
+from msgspec.structs import asdict, replace
+
+from tests.unit.cluster.channel.standby.founders import founded
+from tests.unit.cluster.channel.test_present_authority import ROW, accepts
+from tests.unit.cluster.channel.world import API, CONTRACT, HALF, WEB, WORKLOAD, cluster, envelope
+from veil.cluster.channel.drafting import ObjectChange, draft
+from veil.cluster.channel.generations import FILLED_MAX
+from veil.cluster.channel.home import Reasons
+from veil.cluster.channel.ledger import Ledger, state_of
+from veil.cluster.channel.signatures import ChannelSignatures
+from veil.errors import ChainStands, LimitExceeded
+from veil.model.wire.channel import EVERY_BLOCK, Attested, Update, WriterUpdate
+
+pytestmark = pytest.mark.looptime
+
+
+async def ledger_by(node, *rows, number=1, floor=0, is_open=None):
+    """Returns a ledger that ``node`` has signed alone: as its writer on standby if ``is_open`` is given, else as a home node."""
+    signatures = ChannelSignatures(31337, CONTRACT, node.signer)
+    block = node.projection.tip().number
+    update = Update(namespace=HALF, number=number, before=b"", block=block, rows=rows, dropped=(), state=state_of(floor, rows))
+    if is_open is not None:
+        update = WriterUpdate(**asdict(update), writer=node.peer, is_open=is_open)
+    head = Attested(update=update, signature=await signatures.write(update), receipts=(await signatures.receive(update),))
+    return Ledger(HALF, head, floor, {(row.kind, row.object_id): row for row in rows})
+
+
+@pytest.fixture
+async def founders(tmp_path):
+    async with founded(tmp_path, all_own=False) as running:
+        yield running
+
+
+@pytest.fixture
+async def world(tmp_path):
+    async with cluster(tmp_path, count=2, homes=1) as running:
+        yield running
+
+
+@pytest.mark.parametrize(("generation", "is_taken"), [(FILLED_MAX, True), (FILLED_MAX + 1, False)])
+async def test_a_member_refuses_an_object_that_is_too_far_ahead(founders, generation, is_taken):
+    ledger = await ledger_by(founders.alpha.node, replace(ROW, generation=generation), is_open=True)
+    assert await accepts(founders.beta.node, ledger.head) is is_taken
+
+
+async def test_a_writer_refuses_the_change_that_members_would_refuse(founders, monkeypatch):
+    monkeypatch.setattr("veil.cluster.channel.generations.FILLED_MAX", 4)
+    founders.cut_off(founders.gamma)
+    await founders.alpha.apply(1)
+    row = await founders.alpha.apply(2)
+    with pytest.raises(ChainStands, match="FILLED_MAX"):
+        await founders.alpha.apply(3)
+    await founders.go_on()
+    founders.assert_recorded(row)
+
+
+async def test_nor_does_such_an_object_pass_in_a_channel_that_is_always_on(world):
+    owner, other = world.nodes
+    ledger = await ledger_by(owner, replace(ROW, generation=FILLED_MAX + 2))
+    owner.channel.ledgers.adopt(ledger)
+    await other.channel.sync()
+    assert other.replicas() is None
+
+
+async def test_a_home_node_gives_no_receipt_for_it(world):
+    owner, editor = world.nodes
+    change = ObjectChange(WORKLOAD, WEB, 0, envelope(), used=FILLED_MAX)
+    update = draft(Ledger(HALF), [change], editor.projection, generation=1, block=editor.projection.tip().number).update
+    signature = await ChannelSignatures(31337, CONTRACT, editor.signer).write(update)
+    answer = await owner.channel.home.judge(editor.peer, Attested(update=update, signature=signature))
+    assert (answer.receipt, answer.reason) == (b"", Reasons.FORBIDDEN)
+
+
+async def test_a_write_above_too_high_a_floor_goes_to_the_chain(world):
+    owner, editor = world.nodes
+    owner.channel.ledgers.adopt(await ledger_by(owner, floor=2**40))
+    await editor.channel.sync()
+    assert await editor.apply(WEB, envelope()) == (await editor.chain.object_state(WORKLOAD, WEB)).generation
+
+
+async def test_a_stored_object_that_is_too_far_ahead_is_never_filled_and_holds_up_no_other(world):
+    owner, _ = world.nodes
+    row = replace(ROW, generation=2 * FILLED_MAX)
+    owner.channel.ledgers.adopt(await ledger_by(owner, row, replace(ROW, object_id=API, envelope=envelope("api"))))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(owner.chain, "apply_in_order", AsyncMock())
+        for filling in (row, replace(row, envelope=b"", template_block=EVERY_BLOCK)):
+            with pytest.raises(LimitExceeded, match="FILLED_MAX"):
+                await owner.channel.settling.record(filling)
+        with pytest.raises(LimitExceeded, match="FILLED_MAX"):
+            await owner.apply(WEB, envelope(replicas=2))
+    assert await owner.channel.settle() == 1
