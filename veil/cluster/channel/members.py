@@ -94,7 +94,7 @@ class Members:
         """True if some member that is not small is suspected, so that it is not known yet whether it is alive."""
         return any(member.state is PeerState.SUSPECT and not member.is_small for member in self._mesh.members())
 
-    def settler(self, namespace: NamespaceId) -> PeerId | None:
+    def settler(self, namespace: NamespaceId, may_record: Callable[[PeerId], bool] = lambda peer: True) -> PeerId | None:
         """Returns the node that writes a channel's objects to the chain: the first that is alive and may, home nodes first."""
         authority = Authority(self._projection, self.block)
         alive = set(self.alive()) - standing_aside(self._mesh.members())
@@ -102,6 +102,6 @@ class Members:
         for peer in (*homes, *sorted(alive)):
             row = self._projection.node(peer)
             operator = row.confirmed_operator if row is not None else None
-            if operator is not None and authority.may_write(namespace, operator, PLACED):
+            if operator is not None and authority.may_write(namespace, operator, PLACED) and may_record(peer):
                 return peer
         return None

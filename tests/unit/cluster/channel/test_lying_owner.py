@@ -1,11 +1,13 @@
 """What a namespace's owner signs into its ledger stops no other member, and binds no later owner."""
 
+import asyncio
 from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import asdict, replace
 
 from tests.unit.cluster.channel.standby.founders import founded
+from tests.unit.cluster.channel.standby.test_hand_over import write_as_released
 from tests.unit.cluster.channel.test_present_authority import ROW, accepts
 from tests.unit.cluster.channel.world import API, CONTRACT, HALF, WEB, WORKLOAD, cluster, envelope
 from veil.cluster.channel.drafting import ObjectChange, draft
@@ -13,7 +15,7 @@ from veil.cluster.channel.generations import FILLED_MAX
 from veil.cluster.channel.home import Reasons
 from veil.cluster.channel.ledger import Ledger, state_of
 from veil.cluster.channel.signatures import ChannelSignatures
-from veil.errors import ChainStands, LimitExceeded
+from veil.errors import ChainStands, ChainUnavailable, LimitExceeded
 from veil.model.wire.channel import EVERY_BLOCK, Attested, Update, WriterUpdate
 
 pytestmark = pytest.mark.looptime
@@ -95,3 +97,38 @@ async def test_a_stored_object_that_is_too_far_ahead_is_never_filled_and_holds_u
         with pytest.raises(LimitExceeded, match="FILLED_MAX"):
             await owner.apply(WEB, envelope(replicas=2))
     assert await owner.channel.settle() == 1
+
+
+async def test_a_home_node_of_another_organisation_records_nothing_for_the_owner(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        liar, victim = founders.alpha, founders.beta
+        await founders.world.set_homes([victim.node, liar.node])
+        await asyncio.sleep(1)
+        assert await accepts(victim.node, (await ledger_by(liar.node, ROW, is_open=False)).head)
+        for owners in (liar, founders.second):
+            owners.channel.recording.sync = AsyncMock()
+        await asyncio.sleep(60)
+        with pytest.raises(ChainUnavailable, match="still lacks"):
+            await victim.apply(1)
+        assert not (await victim.chain.object_state(WORKLOAD, WEB)).generation
+
+
+async def test_nor_does_it_record_a_deletion_in_a_channel_that_is_always_on(world):
+    owner, victim = world.nodes
+    await world.set_homes([victim, owner])
+    await world.settle()
+    victim.channel.ledgers.adopt(await ledger_by(owner, replace(ROW, envelope=b"", template_block=EVERY_BLOCK)))
+    await victim.channel.recording.sync()
+    assert not (await victim.chain.object_state(WORKLOAD, WEB)).generation
+
+
+async def test_it_still_records_what_the_organisations_have_certified_under_the_last_release(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        await founders.alpha.apply()
+        await founders.world.set_homes([founders.beta.node, founders.alpha.node])
+        await asyncio.sleep(1)
+        for owners in (founders.alpha, founders.second):
+            owners.channel.recording.sync = AsyncMock()
+        row = await write_as_released(founders, founders.beta)
+        await asyncio.sleep(60)
+        founders.assert_recorded(row)

@@ -39,6 +39,15 @@ class OwnHomes:
             return None  # its namespace has been deleted
         return PeerId(head.update.writer)
 
+    def may_record(self, namespace: NamespaceId, peer: PeerId) -> bool:
+        """True if ``peer`` may sign and pay for the ledger's rows. Any owner can name a stranger as editor and home node.
+
+        A standby ledger of 0.9.0 has the receipts of most organisations, and nodes of that release leave it to any editor.
+        """
+        head = self._ledgers.of(namespace).head
+        is_certified = self._members.is_standby and head is not None and not isinstance(head.update, WriterUpdate)
+        return is_certified or bool(self._members.of_owner(namespace, [peer]))
+
     def is_current(self, namespace: NamespaceId) -> bool:
         """True if this node is an own home, and no machine can have written to the ledger without its knowledge."""
         if self._members.own not in self.present(namespace) or self._journal.first_block is None:

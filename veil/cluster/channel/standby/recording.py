@@ -4,6 +4,7 @@ import asyncio
 import logging
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 
 from veil.base.types import NamespaceId
 from veil.cluster.channel.drafting import is_recorded
@@ -75,7 +76,8 @@ class Recording:
         own = self._members.own
         opener = self._homes.opener(namespace) if self._members.is_standby else None
         if opener is None:
-            return bool(self.unrecorded(self._ledgers.of(namespace))) and self._members.settler(namespace) == own
+            may_record = partial(self._homes.may_record, namespace)
+            return bool(self.unrecorded(self._ledgers.of(namespace))) and self._members.settler(namespace, may_record) == own
         has_left = opener not in self._homes.present_and_former(namespace)
         if (self._homes.present(namespace)[:1] if has_left else (opener,)) != (own,):
             return False

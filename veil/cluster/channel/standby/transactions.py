@@ -81,8 +81,9 @@ class GuardedTransactions:
         """Deletes a namespace once the chain has all of its objects: the registry refuses only for those that it knows."""
         namespace = namespace_of(change.object_id)
         await self._await_mark(namespace)
-        for row in list(self._ledgers.of(namespace).rows.values()):
-            await self._settling.record(row)
+        if self._homes.may_record(namespace, self._members.own):
+            for row in list(self._ledgers.of(namespace).rows.values()):
+                await self._settling.record(row)
         await self._chain.delete_object(*change.key, change.expected)
 
     async def _clear_way(self, change: ObjectChange) -> int:
@@ -107,8 +108,10 @@ class GuardedTransactions:
         return None if row is None or is_recorded(row, self._projection) else row
 
     async def _record(self, row: Row) -> None:
+        """Waits until the chain has the row. Another organisation's machine leaves the recording to the owner."""
         try:
-            await self._settling.record(row)
+            if self._homes.may_record(namespace_of(row.object_id), self._members.own):
+                await self._settling.record(row)
             await self._projection.wait_until(lambda: is_recorded(row, self._projection), CLOSED_WITHIN_S)
         except DeadlineExceeded as error:  # the new change has not been sent
             raise ChainUnavailable("the chain still lacks the object's last change", hint="repeat it in a minute") from error
