@@ -15,9 +15,10 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from veil.base.types import Address, NamespaceId, ObjectId, PeerId
+from veil.base.types import Address, NamespaceId, ObjectId, PeerId, namespace_object_id
 from veil.cluster.channel.authority import Authority, Seat, majority, organisation_seats, standby_majority
 from veil.cluster.channel.generations import FILLED_MAX, is_in_reach
+from veil.cluster.channel.ledger import TERM_SHIFT
 from veil.cluster.channel.signatures import ChannelSignatures
 from veil.errors import ChainUnavailable, DeadlineExceeded, Forbidden, SignatureInvalid, Untrusted
 from veil.model.store.projection import Projection
@@ -112,8 +113,15 @@ class Checking:
 
         What names a block that is yet to come would outlast its namespace, and count in the next one of that name. A standstill
         can keep the very last block from some nodes.
+
+        The series of the update's number counts as such a block, or no later writer could get above it. In a channel that is
+        always on, it may also be the Namespace's generation.
         """
         blocks = [row.template_block for row in rows if row.envelope or row.template_block != EVERY_BLOCK]
+        series = update.number >> TERM_SHIFT
+        generation = self._projection.anchored_generation(KINDS["Namespace"], namespace_object_id(update.namespace))
+        if self._is_standby or series > generation:
+            blocks.append(series)
         return max([update.block, *blocks]) - self._is_standby
 
     def is_of_earlier_life(self, head: Attested) -> bool:

@@ -1,6 +1,7 @@
 """What a namespace's owner signs into its ledger stops no other member, and binds no later owner."""
 
 import asyncio
+from functools import partial
 from unittest.mock import AsyncMock
 
 import pytest
@@ -8,17 +9,20 @@ from msgspec.structs import asdict, replace
 
 from tests.unit.cluster.channel.standby.founders import founded
 from tests.unit.cluster.channel.standby.test_hand_over import write_as_released
-from tests.unit.cluster.channel.test_present_authority import ROW, accepts
-from tests.unit.cluster.channel.world import API, CONTRACT, HALF, WEB, WORKLOAD, cluster, envelope
+from tests.unit.cluster.channel.test_present_authority import ROW, accepts, update_to_this_release
+from tests.unit.cluster.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
+from veil.cluster.chain.ports import NamespaceOwnerChanged
 from veil.cluster.channel.drafting import ObjectChange, draft
 from veil.cluster.channel.generations import FILLED_MAX
 from veil.cluster.channel.home import Reasons
-from veil.cluster.channel.ledger import Ledger, state_of
+from veil.cluster.channel.ledger import TERM_SHIFT, Ledger, state_of
 from veil.cluster.channel.signatures import ChannelSignatures
 from veil.errors import ChainStands, ChainUnavailable, LimitExceeded
 from veil.model.wire.channel import EVERY_BLOCK, Attested, Update, WriterUpdate
 
 pytestmark = pytest.mark.looptime
+
+LAST_NUMBER = 2**63 - 1
 
 
 async def ledger_by(node, *rows, number=1, floor=0, is_open=None):
@@ -132,3 +136,59 @@ async def test_it_still_records_what_the_organisations_have_certified_under_the_
         row = await write_as_released(founders, founders.beta)
         await asyncio.sleep(60)
         founders.assert_recorded(row)
+
+
+async def hand_over_to(founders, machine):
+    changed = partial(NamespaceOwnerChanged, object_id=SPACE, owner=machine.node.signer.address, role=bytes(32))
+    founders.ledger.write(lambda state: [state.emit(lambda rv: changed(rv=rv))])
+    founders.ledger.acl = False  # the event has not changed the double's own record of the owner
+    await machine.node.chain.set_home_peers(HALF, [machine.node.peer])
+    await asyncio.sleep(60)
+
+
+@pytest.mark.parametrize("is_open", [True, False])
+async def test_the_last_number_keeps_no_later_writer_from_starting(tmp_path, is_open):
+    async with founded(tmp_path, all_own=False) as founders:
+        ledger = await ledger_by(founders.alpha.node, number=LAST_NUMBER, is_open=is_open)
+        founders.alpha.channel.ledgers.adopt(ledger)
+        await asyncio.sleep(60)
+        await hand_over_to(founders, founders.beta)
+        await founders.beta.restart()
+        assert founders.beta.channel.ledgers.of(HALF).number >> TERM_SHIFT <= len(founders.ledger.blocks)
+
+
+@pytest.mark.parametrize("blocks_ahead", [1, 2, 2**38])
+async def test_a_former_owners_ledger_does_not_outlast_the_hand_over_at_a_third_member(tmp_path, blocks_ahead):
+    async with founded(tmp_path, all_own=False) as founders:
+        series = founders.gamma.projection.tip().number + blocks_ahead
+        ledger = await ledger_by(founders.alpha.node, ROW, number=(series << TERM_SHIFT) + 1, is_open=True)
+        assert await accepts(founders.gamma.node, ledger.head) is (blocks_ahead == 1)
+        await hand_over_to(founders, founders.beta)
+        assert founders.gamma.row() is None
+        founders.cut_off(founders.alpha)
+        row = await founders.beta.apply(1)
+        await founders.go_on()
+        founders.assert_recorded(row)
+
+
+async def test_a_channel_that_is_always_on_refuses_such_a_number_and_sets_a_stored_one_aside(world):
+    owner, other = world.nodes
+    ledger = await ledger_by(owner, ROW, number=LAST_NUMBER)
+    owner.channel.ledgers.adopt(ledger)
+    await other.channel.sync()
+    assert other.replicas() is None
+    other.channel.ledgers.adopt(ledger)
+    await update_to_this_release(world, other)
+    assert other.replicas() is None
+
+
+async def test_there_the_series_may_be_a_generation_of_the_namespace_that_is_above_the_newest_block(world):
+    owner, other = world.nodes
+    space = owner.projection.object(NAMESPACE, SPACE).envelope
+    state = await owner.chain.object_state(NAMESPACE, SPACE)
+    generation = await owner.chain.apply_in_order(NAMESPACE, SPACE, state, [space] * 64, finalizers=0)
+    await world.settle()
+    assert generation > len(world.ledger.blocks)
+    await owner.apply(WEB, envelope())
+    await world.pause()
+    assert other.replicas() == 1
