@@ -5,16 +5,22 @@ the same number, which costs its stake. So an update is on disk before the node 
 where the ledgers end, and skips the numbers for which it may have signed before (:meth:`ChannelJournal.pass_over`).
 """
 
+import logging
 from collections.abc import Collection
 from pathlib import Path
 
 from veil.base.types import Address, NamespaceId, ObjectId
 from veil.cluster.channel.ledger import Key, Ledger, key_bytes
+from veil.errors import WireInvalid
 from veil.model.store.database import open_durable, transaction
 from veil.model.wire.channel import Attested, Row, Update
 from veil.model.wire.codec import decode, digest, encode
 
+log = logging.getLogger(__name__)
+
 FILE = "channel.db"
+
+NO_BLOCK = -1
 
 MIGRATIONS = (
     """
@@ -81,9 +87,15 @@ class ChannelJournal:
     # ledgers
 
     def ledgers(self) -> list[Ledger]:
-        """Returns all stored ledgers."""
-        stored = self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall()
-        return [Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)) for namespace, floor, head in stored]
+        """Returns all stored ledgers. One that cannot be decoded counts as lost, so this node has to join its namespace again."""
+        ledgers = []
+        for namespace, floor, head in self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall():
+            try:
+                ledgers.append(Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)))
+            except WireInvalid as error:
+                log.warning("the stored ledger of 0x%s is left out: %s", namespace.hex(), error.message)
+                self.joined[namespace] = NO_BLOCK
+        return ledgers
 
     def unchecked(self) -> set[NamespaceId]:
         """Returns the namespaces whose ledgers an earlier release has stored (:mod:`veil.cluster.channel.reviewing`)."""
@@ -105,9 +117,12 @@ class ChannelJournal:
     def put(self, ledger: Ledger, changed: Collection[Key] | None = None) -> None:
         """Stores ``ledger``, which must have a head, in place of the one before.
 
-        If given, only the ``changed`` objects differ. Otherwise the whole ledger counts as checked.
+        If given, only the ``changed`` objects differ. Otherwise the whole ledger counts as checked. Raises WireInvalid for a
+        head that could not be read again.
         """
         assert ledger.head is not None, "a ledger without an update"
+        head = encode(ledger.head)
+        decode(head, Attested)
         keys = set(ledger.rows) if changed is None else changed
         with transaction(self._database) as database:
             if changed is None:
@@ -120,8 +135,7 @@ class ChannelJournal:
                 else:
                     values = (ledger.namespace, key_bytes(key), encode(row))
                     database.execute("INSERT OR REPLACE INTO objects VALUES (?, ?, ?)", values)
-            head = (ledger.namespace, ledger.floor, encode(ledger.head))
-            database.execute("INSERT OR REPLACE INTO ledgers VALUES (?, ?, ?)", head)
+            database.execute("INSERT OR REPLACE INTO ledgers VALUES (?, ?, ?)", (ledger.namespace, ledger.floor, head))
 
     # what this node signed
 

@@ -1,6 +1,8 @@
 """What a namespace's owner signs into its ledger stops no other member, and binds no later owner."""
 
 import asyncio
+import sqlite3
+from contextlib import closing
 from functools import partial
 from unittest.mock import AsyncMock
 
@@ -8,7 +10,7 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from tests.unit.cluster.channel.standby.founders import founded
-from tests.unit.cluster.channel.standby.test_hand_over import write_as_released
+from tests.unit.cluster.channel.standby.test_hand_over import isolate, write_as_released
 from tests.unit.cluster.channel.test_present_authority import ROW, accepts, update_to_this_release
 from tests.unit.cluster.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
 from veil.cluster.chain.ports import NamespaceOwnerChanged
@@ -17,7 +19,7 @@ from veil.cluster.channel.generations import FILLED_MAX
 from veil.cluster.channel.home import Reasons
 from veil.cluster.channel.ledger import TERM_SHIFT, Ledger, state_of
 from veil.cluster.channel.signatures import ChannelSignatures
-from veil.errors import ChainStands, ChainUnavailable, LimitExceeded
+from veil.errors import ChainStands, ChainUnavailable, LimitExceeded, WireInvalid
 from veil.model.wire.channel import EVERY_BLOCK, Attested, Update, WriterUpdate
 
 pytestmark = pytest.mark.looptime
@@ -192,3 +194,30 @@ async def test_there_the_series_may_be_a_generation_of_the_namespace_that_is_abo
     await owner.apply(WEB, envelope())
     await world.pause()
     assert other.replicas() == 1
+
+
+async def test_a_node_stores_no_update_that_it_could_not_read_again(world):
+    owner, _ = world.nodes
+    await owner.apply(WEB, envelope())
+    ledger = owner.channel.ledgers.of(HALF)
+    head = replace(ledger.head, update=replace(ledger.head.update, number=LAST_NUMBER + 1))
+    with pytest.raises(WireInvalid):
+        owner.channel.ledgers.adopt(Ledger(HALF, head))
+    assert owner.channel.ledgers.of(HALF) == ledger
+
+
+@pytest.mark.parametrize("damage", ["ledgers SET head", "objects SET object"])
+async def test_a_writer_that_cannot_read_its_ledger_starts_and_asks_for_the_copy_before_it_writes(tmp_path, damage):
+    async with founded(tmp_path) as founders:
+        alpha = founders.alpha
+        founders.cut_off(founders.gamma)
+        row = await alpha.apply(1)
+        await alpha.stop()
+        with closing(sqlite3.connect(alpha.node.directory / f"channel-{CONTRACT}.db")) as database:
+            database.executescript(f"UPDATE {damage}=x'00'")
+        isolate(founders, alpha, founders.beta, founders.second)
+        await alpha.start()
+        with pytest.raises(ChainStands, match="has yet to ask"):
+            await alpha.apply(2)
+        await founders.go_on(for_s=60)
+        founders.assert_recorded(row)

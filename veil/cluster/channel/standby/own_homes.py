@@ -5,12 +5,10 @@ from collections.abc import Collection, Iterable
 from veil.base.identity import peer_id_text
 from veil.base.types import NamespaceId, PeerId
 from veil.cluster.channel.authority import Authority
-from veil.cluster.channel.journal import ChannelJournal
+from veil.cluster.channel.journal import NO_BLOCK, ChannelJournal
 from veil.cluster.channel.ledger import TERM_SHIFT
 from veil.cluster.channel.state import ChannelState
 from veil.model.wire.channel import WriterUpdate
-
-NO_BLOCK = -1
 
 
 class OwnHomes:
