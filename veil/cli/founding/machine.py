@@ -323,11 +323,13 @@ class NewMachine:
         trusted = await self._ask_trusted()
 
         async def attempt() -> str:
-            is_own = self.kind is JoinKind.NODE or await self._complete_namespace(trusted)
+            is_own = await self._complete_namespace(trusted)
             config = kubeconfig.load(self.directory / "api" / "kubeconfig")
             config = replace(config, namespace=name) if is_own else config
             replace_file(self.directory / "kubeconfig", kubeconfig.dump({cluster: config}, cluster).encode())
-            if not is_own:
+            if is_own is None:
+                self.steps.note(f"there is no namespace {name}, so the kubeconfig names none")
+            elif not is_own:
                 hint = "make one with another name. Run the command again to go on without it"
                 raise Conflict(f"the namespace {name} does not belong to your organisation", hint=hint)
             return ""
@@ -353,15 +355,19 @@ class NewMachine:
             members = [row.name for row in await read_organisations(chain) if row.name and not row.witness]
         return ask_trusted(name, members)
 
-    async def _complete_namespace(self, trusted: Sequence[str] = ()) -> bool:
+    async def _complete_namespace(self, trusted: Sequence[str] = ()) -> bool | None:
         """Makes the namespace or its list of home nodes, if missing. Returns True if the namespace is the organisation's.
 
+        A further machine makes neither, and gets None for a missing namespace: any member could take that name.
         It asks the registry, because a restored node shows the namespace only later.
         """
         name = self.answers.organisation
         peer = self.identity.peer_id
         async with administration.registry(self.directory, None) as chain:
             owner, role = await chain.read("ownerOf", namespace_id(name))
+            is_further = self.kind is JoinKind.NODE
+            if owner == NOWHERE and is_further:
+                return None
             if owner == NOWHERE:
                 namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: AUTOMATIC}}}
                 spec = {ORGANISATIONS: list(trusted)} if trusted else {}
@@ -371,7 +377,8 @@ class NewMachine:
             organisation = await chain.organisation_of(chain.operator)
             if role != organisation_role(organisation):
                 return await chain.organisation_of(owner) == organisation
-            if not any(await chain.home_peers_digest(namespace_id(name))):  # the node was stopped between its two transactions
+            # The first machine may have been stopped between its two transactions.
+            if not is_further and not any(await chain.home_peers_digest(namespace_id(name))):
                 await chain.set_home_peers(namespace_id(name), [peer])
             return True
 

@@ -5,9 +5,10 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from tests.integration.chain.organisations.founded import Machine, founded_on
-from tests.unit.node.founding.lines import CHARTER
+from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.identity import Identity
 from veil.base.settings.loading import write_settings
 from veil.base.types import Generation
@@ -15,6 +16,7 @@ from veil.cli.founding.machine import NewMachine
 from veil.cluster.chain.devchain import DevChain
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.governance.upgrades import call_by_timelock
+from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.chain.organisations.voting import vote_instead
 from veil.cluster.chain.transactions.signer import LocalSigner
 from veil.model.store.journal import Binding
@@ -55,6 +57,25 @@ async def test_a_restored_machine_changes_nothing_of_its_namespace(dev_chain: De
         head = await alpha.chain.read("head")
         assert [await is_own("alpha"), await is_own("taken")] == [True, False]
         assert await alpha.chain.read("head") == head
+
+
+async def test_a_further_machine_learns_whose_a_namespace_is(dev_chain: DevChain, tmp_path: Path) -> None:
+    async with founded_on(dev_chain) as founded:
+        second = await founded.join("second", "alpha", kind=JoinKind.NODE)
+        second.identity.save(tmp_path / "peer.key")
+        second.signer.save(tmp_path / "operator.key")
+        write_settings(
+            tmp_path,
+            {"VEIL_NODE_NAME": "second", "VEIL_CHAIN_RPC": dev_chain.rpc_url, "VEIL_CONTRACT_ADDRESS": second.chain.registry},
+        )
+        await make_namespace(founded["alpha"], "alpha")
+        await make_namespace(await founded.join("beta", "alpha"), "taken")
+        head = await second.chain.read("head")
+        line = replace(LINE, kind=JoinKind.NODE)
+        for name, is_own in (("alpha", True), ("taken", False), ("missing", None)):
+            answers = OperatorAnswers(CHARTER, "second", "192.0.2.1", 100, dev_chain.rpc_url, line, organisation=name)
+            assert await NewMachine(tmp_path, answers, no_systemd=True)._complete_namespace() is is_own
+        assert await second.chain.read("head") == head
 
 
 async def bound_workload(machine: Machine, namespace: str) -> Binding:

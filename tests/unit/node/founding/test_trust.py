@@ -1,7 +1,7 @@
 """A new organisation is asked once whom it trusts, and its namespace has the answer from its first block on."""
 
 import io
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from unittest.mock import AsyncMock, MagicMock, Mock
 
@@ -14,10 +14,12 @@ from veil.base.types import Address
 from veil.cli.founding import machine
 from veil.cluster.chain.governance.deploy import NOWHERE
 from veil.cluster.chain.organisations.requests import JoinKind
+from veil.errors import Conflict
 from veil.model.store.rows import OrganisationRow
 from veil.node.founding.answers import OperatorAnswers
 
 ACCOUNT = Address("0x" + "11" * 20)
+STRANGER = Address("0x" + "22" * 20)
 MANY = [f"site-{number}" for number in range(8)]
 
 
@@ -27,6 +29,8 @@ class Founding:
 
     directory: Path
     monkeypatch: pytest.MonkeyPatch
+    defaults: list[str] = field(default_factory=list)
+    """The namespaces that kubeconfigs have got as their default."""
 
     async def run(self, typed: str | None, *, kind: JoinKind = JoinKind.ORGANISATION, owner: Address = NOWHERE) -> list[object]:
         """Returns the spec of each Namespace that was made. ``typed`` is None without a terminal."""
@@ -38,14 +42,15 @@ class Founding:
         ]
         registry = MagicMock()
         registry().__aenter__.return_value = AsyncMock(
-            read=AsyncMock(return_value=(owner, b"")), organisation_of=AsyncMock(return_value=ACCOUNT)
+            read=AsyncMock(return_value=(owner, b"")),
+            organisation_of=AsyncMock(side_effect=lambda account: STRANGER if account == STRANGER else ACCOUNT),
         )
         client = MagicMock()
         self.monkeypatch.setattr(machine.administration, "registry", registry)
         self.monkeypatch.setattr(machine, "read_organisations", AsyncMock(return_value=rows))
         self.monkeypatch.setattr(machine, "BlockingClient", client)
         self.monkeypatch.setattr(machine, "kubeconfig", Mock(dump=Mock(return_value="")))
-        self.monkeypatch.setattr(machine, "replace", Mock())
+        self.monkeypatch.setattr(machine, "replace", lambda config, namespace: self.defaults.append(namespace))
         answers = OperatorAnswers(CHARTER, "lab", "192.0.2.1", 100, "", replace(LINE, kind=kind), organisation="lab")
         await machine.NewMachine(self.directory, answers, no_systemd=True).make_kubeconfig()
         return [call.args[1]["spec"] for call in client().__enter__().create.call_args_list]
@@ -85,3 +90,12 @@ async def test_a_second_machine_and_a_restored_one_are_not_asked(founding: Found
     assert await founding.run("lab\n", kind=JoinKind.NODE) == []
     assert await founding.run("lab\n", owner=ACCOUNT) == []
     assert "Which organisations" not in "".join(capsys.readouterr())
+
+
+async def test_a_second_machine_defaults_only_to_a_namespace_of_its_organisation(founding: Founding) -> None:
+    with pytest.raises(Conflict, match="does not belong to your organisation"):
+        await founding.run(None, kind=JoinKind.NODE, owner=STRANGER)
+    await founding.run(None, kind=JoinKind.NODE, owner=NOWHERE)
+    assert founding.defaults == []
+    await founding.run(None, kind=JoinKind.NODE, owner=ACCOUNT)
+    assert founding.defaults == ["lab"]
