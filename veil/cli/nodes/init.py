@@ -39,6 +39,9 @@ _SETTING_OF_OPTION = {
 }
 """Maps each option to the setting that shows whether an existing settings file agrees with it."""
 
+_OF_THE_REGISTRY = ("VEIL_CHAIN_RPC", "VEIL_CONTRACT_", "VEIL_FINALITY", "VEIL_CAPACITY_")
+"""The command names each other setting in the file of --registry: another party wrote it, and could choose whom to trust."""
+
 HEAD = """\
 # Settings of this node. A setting that is commented out shows its default.
 # Environment variables override this file. The node reads it when it starts.
@@ -182,6 +185,8 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
     if unknown or not values.get("VEIL_CONTRACT_ADDRESS"):
         problem = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
         raise ConfigInvalid(f"{registry}: {problem}", hint="it needs the VEIL_… lines that `veil registry deploy` printed")
+    if others := sorted(name for name in values if not name.startswith(_OF_THE_REGISTRY)):
+        print_warning(f"{registry} also sets {', '.join(others)}. Unless you chose these, remove them from the node's node.env")
     return values
 
 

@@ -149,6 +149,12 @@ def test_what_cannot_be_used_leaves_nothing_behind(
     assert not (tmp_path / "a").exists()
 
 
+def test_settings_that_the_registrys_file_adds_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "sent").write_text(f"{WHERE}VEIL_FINALITY=latest\nVEIL_STRANGERS_AS_ROOT=yes\nVEIL_KEY_EPOCHS=any\n")
+    assert run(["node", "init", "--lend=nothing", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "sent")]) == 0
+    assert "also sets VEIL_KEY_EPOCHS, VEIL_STRANGERS_AS_ROOT." in capsys.readouterr().err
+
+
 def test_a_limit_in_the_registrys_file_is_not_lost(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "sent").write_text(f"{WHERE}VEIL_ALLOWED_OWNERS: {REGISTRY}\n")
     assert run(["node", "init", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "sent")]) != 0
