@@ -14,6 +14,7 @@ from veil.errors import FieldError, InvalidInput, RenderFailed
 from veil.features.gitops.owner import Identity
 from veil.features.gitops.status import display_name
 from veil.model.kube_rules.field_paths import Path, fields_of, set_field, value_at
+from veil.model.manifest.validation.credentials import masked
 from veil.model.manifest.withheld import withheld_from
 
 RandomFields = tuple[tuple[Path, Any], ...]
@@ -61,7 +62,10 @@ def without_random(obj: Obj, random: RandomFields) -> Obj:
 
 
 def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, Obj]) -> dict[Identity, Obj]:
-    """Returns the objects that have random fields, with the values that are in use. Raises RenderFailed."""
+    """Returns the objects that have random fields, with the values that are in use. Raises RenderFailed.
+
+    A GitSource's credentials stay masked: a chart could copy them into any other field.
+    """
     objects = {identity: deepcopy(given.obj) for identity, given in drawn.items() if given.random}
     fields = []
     for identity, obj in objects.items():
@@ -70,8 +74,9 @@ def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, O
                 [FieldError("", f"this node cannot read {display_name(identity)} yet, whose random values have to stay")],
                 hint="start a home node that can read it, or delete the object to get new values",
             )
+        stored_obj = masked(live[identity]) if identity in live else None
         for path, second in drawn[identity].random:
-            values = value_at(obj, path), second, value_at(live.get(identity), path)
+            values = value_at(obj, path), second, value_at(stored_obj, path)
             fields.append((obj, path, *(_decoded(value) if _is_encoded(obj, path) else value for value in values)))
     in_use: dict[str, str] = {}
     for obj, path, first, second, stored in sorted(fields, key=lambda field: (len(str(field[2])), field[4] is None)):
