@@ -8,11 +8,11 @@ answer the issuer's challenge for a name, because the ACME account is a Secret a
 import base64
 import logging
 import re
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from veil.base.types import Clock, Obj
-from veil.errors import VeilError
+from veil.errors import Conflict, VeilError
 from veil.features.web_sites.node.certified import CERTIFICATE, KEY, TLS, names_in, span_of, text_of
 from veil.features.web_sites.node.issuing import Issued, Order, issue
 from veil.features.web_sites.node.planning import ACCOUNT, THUMBPRINT, Key, Problem, is_sound, key_of
@@ -36,6 +36,9 @@ AGAIN_MAX_S = 6 * 3600.0
 """The pause after a refusal, which doubles each time. Let's Encrypt allows five failures of a name in an hour."""
 
 ACCOUNT_KEY = "account.json"
+
+_AUTHORITY = "ca.crt"
+_OF_A_CERTIFICATE = frozenset({CERTIFICATE, KEY, _AUTHORITY})
 
 _Subject = tuple[str, tuple[str, ...]]
 """A namespace, and the names of one certificate. Another namespace can ask for the same names."""
@@ -108,7 +111,7 @@ class SiteCertificates:
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
             return
-        if not _may_be_replaced(secret):
+        if not _may_be_replaced(secret, _OF_A_CERTIFICATE):
             message = f"the Secret {name} is immutable or holds more than a certificate, so no new certificate is put into it"
             self.problems[key_of(ingress)] = Problem("CertificateMissing", f"{message}: name another Secret")
             return
@@ -118,6 +121,8 @@ class SiteCertificates:
             return
         try:
             if namespace not in self.thumbprints:
+                if not _may_be_replaced(self._find_secret(namespace, ACCOUNT), {ACCOUNT_KEY, THUMBPRINT}):
+                    raise Conflict(f"the Secret {ACCOUNT} holds something other than an account with the issuer")
                 account = await self._issue(Order())
                 await self._write(namespace, ACCOUNT, "Opaque", {ACCOUNT_KEY: account.account, THUMBPRINT: account.thumbprint})
             elif self._is_settled(namespace, names) and now_s >= self._failed.get(subject, (0.0, 0.0))[0]:
@@ -144,7 +149,7 @@ class SiteCertificates:
         account = text_of(self._find_secret(namespace, ACCOUNT), ACCOUNT_KEY)
         order = Order(account=account, names=names, directory=self._issuer.directory, authorities=self._issuer.authorities)
         issued = await self._issue(order)
-        if not _may_be_replaced(self._find_secret(namespace, name)):
+        if not _may_be_replaced(self._find_secret(namespace, name), _OF_A_CERTIFICATE):
             return  # it was written meanwhile, and the next sync says so
         await self._write(namespace, name, TLS, {CERTIFICATE: issued.chain, KEY: issued.key})
         self._failed.pop((namespace, names), None)
@@ -153,17 +158,22 @@ class SiteCertificates:
     async def _write(self, namespace: str, name: str, kind: str, texts: Mapping[str, str]) -> None:
         live = self._find_secret(namespace, name)
         data = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
+        if live is not None and _AUTHORITY in (live["spec"].get("data") or ()):
+            data[_AUTHORITY] = live["spec"]["data"][_AUTHORITY]
         new_secret: Obj = {"apiVersion": API_VERSION, "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
         wanted = {**(live or new_secret), "spec": {"type": kind, "data": data}}
         await self._write_secret(Admitted.of(wanted), live)
 
 
-def _may_be_replaced(secret: Obj | None) -> bool:
-    """True if there is no such Secret, or it can be changed and has nothing but a certificate, its key and its authority."""
+def _may_be_replaced(secret: Obj | None, keys: Set[str]) -> bool:
+    """True if there is no such Secret, or it can be changed and has only some of ``keys``. A lone authority is a user's."""
     if secret is None:
         return True
     spec = secret.get("spec")
-    return bool(spec) and not spec.get("immutable") and set(spec.get("data") or ()) <= {CERTIFICATE, KEY, "ca.crt"}
+    if not spec or spec.get("immutable"):
+        return False
+    held = set(spec.get("data") or ())
+    return held <= keys and held != {_AUTHORITY}
 
 
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:

@@ -18,6 +18,7 @@ from veil.errors import Refused
 from veil.features.web_sites.node.certificates import AGAIN_S, SETTLED_S, AcmeIssuer, SiteCertificates
 from veil.features.web_sites.node.directory import SiteDirectory, SiteHost
 from veil.features.web_sites.node.issuing import Issued, Order
+from veil.features.web_sites.node.planning import ACCOUNT
 from veil.host.services import proxy
 from veil.host.services.state import STATE, StateFile
 from veil.host.services.supervisor import CarrierSupervisor
@@ -165,12 +166,21 @@ async def test_one_home_node_asks_and_all_can_prove(home: Home) -> None:
     assert home.running.sites[0].thumbprint == "thumb"
 
 
-@pytest.mark.parametrize("spec", [{"data": {"password": "eA=="}}, {"immutable": True, "data": {"tls.crt": "eA=="}}])
+@pytest.mark.parametrize(
+    "spec", [{"data": {"password": "eA=="}}, {"data": {"ca.crt": "eA=="}}, {"immutable": True, "data": {"tls.crt": "eA=="}}]
+)
 async def test_a_secret_with_other_contents_is_not_replaced(home: Home, spec: Obj) -> None:
     home._put({"kind": "Secret", "metadata": {"name": "tls", "namespace": "shop"}, "spec": spec})
     await home.later(0)
     assert await home.later(SETTLED_S) == "CertificateMissing"
     assert (home.orders, home.store.get("Secret", "shop", "tls")["spec"]) == ([], spec)
+
+
+async def test_a_users_secret_with_the_accounts_name_is_not_replaced(home: Home) -> None:
+    spec = {"data": {"password": "eA=="}}
+    home._put({"kind": "Secret", "metadata": {"name": ACCOUNT, "namespace": "shop"}, "spec": spec})
+    assert await home.later(0) == "IssuerRefused"
+    assert home.store.get("Secret", "shop", ACCOUNT)["spec"] == spec
 
 
 async def test_another_namespace_that_asks_for_the_same_names_delays_nothing(home: Home) -> None:
