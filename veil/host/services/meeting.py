@@ -47,7 +47,8 @@ PAIR_SURE = 16
 PAIR_SURE_BYTES_PER_S = 2 << 20
 """Two members get so many connections of each kind, and about this rate, even if the limits of one of them are used up.
 
-Both ends show the same token, so a liar can play both, and use up the limits of any other member.
+Both ends show the same token, so a liar can play both, and use up the limits of any other member. Only a seeker can get a token
+by itself, so all its pairs together get no more than its own limits again.
 """
 
 MEMBERS_MAX = 4096
@@ -89,6 +90,7 @@ class Meetings:
         self._rates: Buckets[PeerId] = Buckets(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
         self._open_by_pair: Counter[Pair] = Counter()
         self._sure_rates: Buckets[Pair] = Buckets(PAIR_SURE_BYTES_PER_S, PAIR_SURE_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
+        self._sure_totals: Buckets[PeerId] = Buckets(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
 
     @property
     def count(self) -> int:
@@ -152,7 +154,8 @@ class Meetings:
                 self._sought.pop(pair, None)
 
     async def _bring_together(self, pair: Pair, connection: socket.socket) -> None:
-        if any(self._open[member] >= RELAYED_MAX for member in pair) and self._open_by_pair[pair] >= PAIR_SURE:
+        is_sure = self._open_by_pair[pair] < PAIR_SURE and self._open[pair[0]] < 2 * RELAYED_MAX
+        if not is_sure and any(self._open[member] >= RELAYED_MAX for member in pair):
             raise LimitExceeded(f"this node already relays RELAYED_MAX={RELAYED_MAX} connections for that member")
         self._open.update(pair)
         self._open_by_pair[pair] += 1
@@ -164,7 +167,7 @@ class Meetings:
             self._open_by_pair -= Counter([pair])
 
     def _pace(self, pair: Pair, size: int) -> float:
-        if self._sure_rates.take(pair, size):
+        if self._sure_rates.take(pair, size) and self._sure_totals.take(pair[0], size):
             return 0.0
         return max(self._rates.spend(member, size) for member in pair)
 
