@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from veil.base.settings.node import NodeSettings
 from veil.base.types import ReplicaKey
-from veil.errors import StorageUnavailable, VeilError
+from veil.errors import NotFound, StorageUnavailable, VeilError
 from veil.host.agent.backoff import NODE_SHUTDOWN, history_in
 from veil.host.agent.containers import Containers
 from veil.host.agent.decisions import is_running
@@ -46,6 +46,8 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
     try:
         with ExitStack() as stack:
             try:
+                if not (settings.directory / "journal.db").exists():  # an empty one would hide the loss from the next start
+                    raise NotFound("the node has no journal")
                 journal = stack.enter_context(closing(open_journal(settings.directory)))
                 tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())
                 bindings = [*journal.bindings.all(), *(binding_of(task.order, task.namespace) for task in tasks)]

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 
 from veil.base.types import PeerId
+from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.mesh.blobs import BlobStore
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.errors import VeilError
@@ -52,6 +53,7 @@ class RollbackCapability(Capability):
         self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, self._note_proof)
         self._runs = ForgottenRuns(local.identity.peer_id, local.journal.counters, node.state.projection)
         node.replicas.placement.local.may_have_run = self._runs.has
+        self._has_own_chain = ChainFiles(self._directory).genesis.exists()
         self._looked_s = local.clock.now_s()
         self._changes = self._count_changes()
 
@@ -116,7 +118,10 @@ class RollbackCapability(Capability):
         return self._node.local.journal.rounds.spent_since_start, approvals_ns
 
     async def _list_runs(self) -> None:
-        await self._runs.make_list(self._node.writers.channel.complete_view)
+        """The members' chain goes back with the machine, and shows its old head until it has heard the other validators."""
+        state = self._node.state
+        if not self._has_own_chain or state.follower.is_live or state.follower.standstill is not None:
+            await self._runs.make_list(self._node.writers.channel.complete_view, state.viewpoint.owns)
 
     async def _sweep(self) -> None:
         self._runs.sweep()

@@ -30,13 +30,17 @@ class ForgottenRuns:
         """True if the template may be older than the last reset. Until the list is made, every template may be."""
         return not self._is_listed or bool(self._counters.value(_TEMPLATES + _name(object_id, generation)))
 
-    async def make_list(self, complete_view: Callable[[NamespaceId], Awaitable[bool]]) -> None:
-        """Lists the templates once after a reset, when the view has all writes to the namespaces whose home this node is."""
+    async def make_list(self, complete_view: Callable[[NamespaceId], Awaitable[bool]], owns: Callable[[ObjectId], bool]) -> None:
+        """Lists the templates once after a reset, when the view has all writes to the own namespaces whose home this node is.
+
+        It waits for no other namespace, because any owner can name this node beside a home node that never answers.
+        """
         if self._is_listed:
             return
         for row in self._projection.objects(KINDS["Namespace"]):
             namespace = namespace_of(row.object_id)
-            if self._peer in self._projection.namespace(namespace).homes and not await complete_view(namespace):
+            is_home = owns(row.object_id) and self._peer in self._projection.namespace(namespace).homes
+            if is_home and not await complete_view(namespace):
                 return
         for name in self._templates():
             self._counters.raise_to(_TEMPLATES + name, 1)

@@ -76,7 +76,7 @@ def test_an_old_view_lists_nothing_and_the_list_ends_with_its_templates(tmp_path
             runs = restarted(cluster)
             assert runs.has(NEW, 1)
             apply(cluster, "old")
-            await runs.make_list(AsyncMock(return_value=True))
+            await runs.make_list(AsyncMock(return_value=False), owns=lambda namespace: False)
             runs.sweep()
             assert (runs.has(OLD, 1), runs.has(NEW, 1)) == (True, False)
             apply(cluster, "old", generation=2)
@@ -86,3 +86,17 @@ def test_an_old_view_lists_nothing_and_the_list_ends_with_its_templates(tmp_path
     in_virtual_time(run())
     with closing(open_journal(tmp_path)) as journal:
         assert journal.counters.under("forgotten-runs/") == {}
+
+
+def test_the_own_copy_of_the_chain_has_to_have_heard_the_others(tmp_path):
+    async def run():
+        async with made_up_cluster(tmp_path, 3) as cluster:
+            cluster.parts.rollback._has_own_chain = True
+            await asyncio.sleep(LIST_S + 1)
+            apply(cluster, "old")
+            cluster.parts.state.follower.is_chain_live = lambda: True
+            await asyncio.sleep(LIST_S + 1)
+            assert (restarted(cluster).has(OLD, 1), restarted(cluster).has(NEW, 1)) == (True, False)
+
+    start_after(tmp_path, "rollback")
+    in_virtual_time(run())
