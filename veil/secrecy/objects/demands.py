@@ -22,7 +22,7 @@ from veil.base.types import Digest, Epoch, Generation, ObjectId, namespace_of
 from veil.cluster.chain.ports import Objects
 from veil.cluster.chain.transactions.object_batches import OBJECTS_MAX
 from veil.cluster.mesh.ports import Mesh
-from veil.errors import Conflict, DeadlineExceeded, Refused, Unavailable, VeilError
+from veil.errors import Conflict, DeadlineExceeded, NotFound, Refused, Unavailable, VeilError
 from veil.model.store.envelopes import demand_in, envelope_of
 from veil.model.store.journal import Binding
 from veil.model.store.projection import Projection
@@ -129,7 +129,7 @@ class Demands:
         sent = [] if must_wait else self._rows_of(workload.object_id)
         deletion = self._objects.delete_object(WORKLOAD, workload.object_id, generation)
         outcomes = await asyncio.gather(deletion, *map(self._try_delete, sent), return_exceptions=True)
-        if isinstance(outcomes[0], VeilError) and not isinstance(outcomes[0], DeadlineExceeded):
+        if isinstance(outcomes[0], VeilError) and not isinstance(outcomes[0], DeadlineExceeded | NotFound):
             await asyncio.gather(*map(self._put_back, sent))
         for outcome in outcomes:
             if outcome is not None:

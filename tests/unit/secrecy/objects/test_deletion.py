@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.unit.secrecy.objects.at_home.clinic import clinic, listing
-from veil.errors import ChainUnavailable, Conflict
+from veil.errors import ChainUnavailable, Conflict, NotFound
 from veil.model.wire.objects import KINDS
 
 WORKLOAD = KINDS["Workload"]
@@ -56,6 +56,16 @@ async def test_a_workload_whose_deletion_is_refused_gets_its_demand_back(monkeyp
             await world.first.writer.delete(await world.read())
         await world.settle()
         assert world.demands() == [demand]
+
+
+async def test_the_slower_of_two_deletions_puts_nothing_back(monkeypatch):
+    async with clinic() as world:
+        await world.apply(listing())
+        Deletions(world.first, monkeypatch, WORKLOAD, NotFound("it was deleted meanwhile"))
+        with pytest.raises(NotFound):
+            await world.first.writer.delete(await world.read())
+        await world.settle()
+        assert world.demands() == []
 
 
 async def test_a_demand_that_stays_does_not_fail_the_deletion(monkeypatch):
