@@ -55,7 +55,7 @@ async def _cluster(nodes: int) -> AsyncIterator[MadeUpCluster]:
             yield cluster
 
 
-async def _run_replicas(cluster: MadeUpCluster, replicas: int) -> None:
+async def run_replicas(cluster: MadeUpCluster, replicas: int) -> None:
     """Writes workloads with a Service each, and returns once the node shows and names their replicas."""
     names = [f"web-{at}" for at in range(replicas // REPLICAS_EACH)]
     cluster.write(*(cluster.workload(name, REPLICAS_EACH) for name in names), *map(cluster.service, names))
@@ -82,7 +82,7 @@ async def write_costs(
         cluster.write(*(make(f"old-{at}") for make in kinds.values() for at in range(objects // len(kinds))))
         cluster.write(*(cluster.policy(f"old-{at}") for at in range(policies)))
         if replicas:
-            await _run_replicas(cluster, replicas)
+            await run_replicas(cluster, replicas)
         await asyncio.sleep(SETTLE_S)
         costs: dict[str, list[float]] = {kind: [] for kind in kinds}
         for at in range(writes):
@@ -104,7 +104,7 @@ async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = t
     While replicas change, one becomes unready each second. A block comes each second.
     """
     async with _cluster(nodes) as cluster:
-        await _run_replicas(cluster, replicas)
+        await run_replicas(cluster, replicas)
         assert cluster.answered_bytes > replicas * 32 * min(nodes - 1, replicas), "the node does not name all replicas"
         return {
             "steady": await _load(cluster, periods, meter, changing=False),

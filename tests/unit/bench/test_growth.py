@@ -10,9 +10,11 @@ import pytest
 from bench import growth
 from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
 from tests.doubles.lines import lines_counted
+from veil.node.instances.location import replica_of
 from veil.node.instances.reports import SHOWS_S
 from veil.secrecy.placement.coordinator import leases
 from veil.secrecy.placement.gate import holders
+from veil.secrecy.placement.status_reader import StatusReader
 
 
 def write_lines(objects: int) -> dict[str, float]:
@@ -51,6 +53,33 @@ def test_blocks_and_renewals_have_no_claim_checked_again(replicas: int) -> None:
         load = in_virtual_time(growth.home_load(3, replicas, periods=1, meter=lambda: in_gate.call_count + in_leases.call_count))
     assert in_gate.call_count == replicas
     assert load["steady"]["all"] == load["changing"]["all"] == 0
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_repeated_record_is_not_read_again() -> None:
+    with patch.object(StatusReader, "read", autospec=True, side_effect=StatusReader.read) as read:
+        load = in_virtual_time(growth.home_load(3, 20, periods=1, meter=lambda: read.call_count))
+    assert load["steady"]["all"] == 0
+    assert 0 < load["changing"]["all"] <= 1
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_repeated_record_brings_back_what_was_removed_meanwhile(tmp_path: Path) -> None:
+    async def story() -> None:
+        async with made_up_cluster(tmp_path, 5) as cluster:
+            state = cluster.parts.state
+            await growth.run_replicas(cluster, 30)
+            coordinates = cluster.parts.replicas.placement.coordinates  # or the deletion would retire the replica
+            deleted, unlisted, *_ = (obj for obj in state.store.list("Instance") if not coordinates(replica_of(obj).object_id))
+            state.store.delete("Instance", NAMESPACE, deleted["metadata"]["name"])
+            await cluster.play()
+            assert state.store.count("Instance") == 30
+            await cluster.play()
+            state.reports.holders.remove(replica_of(unlisted))
+            await cluster.play()
+            assert state.reports.holders.find(unlisted) is not None
+
+    in_virtual_time(story())
 
 
 def test_a_status_follows_without_a_write_when_the_node_ceases_to_show_a_workload(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ replica as running after a whole lease without a report.
 
 import logging
 from collections.abc import Callable, Iterable
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -28,6 +28,7 @@ from veil.model.rollout.state import TERMINATING
 from veil.model.rollout.status import departed_status, withheld_status, workload_status
 from veil.model.rollout.surplus import surplus_of
 from veil.model.store.envelopes import envelope_of
+from veil.model.store.groups import Name
 from veil.model.store.names import find_stored, object_of
 from veil.model.store.objects import ObjectStore, WatchEvent
 from veil.model.store.projection import Projection
@@ -68,6 +69,16 @@ EARLY_MAX = 4096
 
 LastReport = tuple[InstanceStatus, AnyBound | None]
 
+
+class _Repeat(NamedTuple):
+    """Holds a holder's report that changes nothing if it comes again, and the name of the Instance that shows it."""
+
+    holder: Holder
+    status: InstanceStatus
+    details: StatusDetails | None
+    name: Name
+
+
 LOST = "its node has not reported for a whole lease; if the node is gone, a replica that may run twice is placed again"
 REVOKED = "its node lacks the proof that it holds the replica, or is outside the organisations that may run it"
 
@@ -104,6 +115,9 @@ class InstanceReports:
         self._heard_s: dict[tuple[str, str], float] = {}
         self._last_reports: dict[ObjectId, dict[tuple[int, int], LastReport]] = {}
         self.holders = Holders(self._silent_s)
+        self._repeats: dict[ObjectId, dict[ReplicaKey, _Repeat]] = {}
+        """A workload's entries end when it or an Instance comes or goes, and when a report or a holder changes."""
+        self.holders.subscribe(self._forget_repeats)
         self.ended_claims = EndedClaims(store, projection)
         self.former_holders = FormerHolders(
             store, self.holders, self.ended_claims, clock, is_home=is_home, lease_s=settings.lease_s
@@ -137,16 +151,28 @@ class InstanceReports:
     def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None = None) -> None:
         """Shows a holder's status. A former holder's replica shows as not ready, so that the controller still ends it."""
         key = holder.key
+        repeat = self._repeats.get(key.object_id, {}).get(key)
+        if repeat is not None and repeat.holder is holder and repeat.status is status and repeat.details is details:
+            self._hear(repeat.name)
+            return
         if self.former_holders.has(holder, status):
             self._report(key, replace(status, ready=False), holder.bound, details)
             self.holders.remove(key)
             return
-        self._report(key, status, holder.bound, details)
+        unchanged = self._report(key, status, holder.bound, details)
         _, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
         if bound is not None and bound.leaf == holder.bound.leaf:
             self.holders.put(holder, status)
         else:
             self._details.pop(key, None)
+        if unchanged is not None:
+            self._repeats.setdefault(key.object_id, {})[key] = _Repeat(holder, status, details, unchanged)
+
+    def _forget_repeats(self, workload_id: ObjectId) -> None:
+        self._repeats.pop(workload_id, None)
+
+    def _hear(self, instance: Name) -> None:
+        self._heard_s[instance] = self._clock.monotonic_s()
 
     def unheld(self, key: ReplicaKey, *, is_revoked: bool) -> None:
         """Removes the replica's holder. If its claim is revoked, the Instance shows as lost, unless its work has ended."""
@@ -163,8 +189,13 @@ class InstanceReports:
         placed = filter(leaf_of, placed_instances(self._store))
         return {replica_of(instance): Digest(bytes.fromhex(leaf_of(instance))) for instance in placed}
 
-    def _report(self, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None, details: StatusDetails | None) -> None:
-        """Shows a status. If the workload is not here yet, only the status of a replica without a node is kept for later."""
+    def _report(
+        self, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None, details: StatusDetails | None
+    ) -> Name | None:
+        """Shows a status, and returns the Instance's name if it has shown the same before.
+
+        If the workload is not here yet, only the status of a replica without a node is kept for later.
+        """
         (workload_id, generation, replica) = key
         details_before = self._details.pop(key, None)
         self._early_reports.pop(key, None)
@@ -174,19 +205,21 @@ class InstanceReports:
         if instance is None:
             instance = self._create(workload_id, generation, replica) if self._shows(workload_id) else None
         elif self._last_reports.get(workload_id, {}).get((generation, replica)) == (status, bound) and details == details_before:
-            self._heard_s[_full_name(instance)] = self._clock.monotonic_s()
-            return
+            self._hear(_full_name(instance))
+            return _full_name(instance)
+        self._forget_repeats(workload_id)
         if instance is not None and self._once_pod(instance) is not None:
             self._report_once(instance, key, status, bound)
         elif instance is not None and is_of_once(instance) and observed_of(instance).has_ended and self._is_home(workload_id):
-            return  # its Pod is gone, and watches have yet to hear how it ended
+            return None  # its Pod is gone, and watches have yet to hear how it ended
         elif instance is not None:
-            self._heard_s[_full_name(instance)] = self._clock.monotonic_s()
+            self._hear(_full_name(instance))
             self._show(instance, workload_id, status, bound)
         else:
             if bound is None and not self._has_arrived(workload_id):
                 self._early_reports[key] = status, self._clock.monotonic_s()
             self.on_unshown(key, status)
+        return None
 
     def _once_pod(self, instance: Obj) -> Obj | None:
         """Returns the Pod with ``once`` whose present Instance this is, on its home nodes (:mod:`veil.node.instances.once`)."""
@@ -207,7 +240,7 @@ class InstanceReports:
             elif status.reason != LISTENING and now_s - self._heard_s.get(_full_name(instance), now_s) > self._silent_s:
                 self._show_on_node(instance, once.doubtful_status(current, self._clock.now_s()))
         else:
-            self._heard_s[_full_name(instance)] = now_s
+            self._hear(_full_name(instance))
             if bound is not None and not status.waits:
                 if "peer" not in current:
                     self._show(instance, workload_id, InstanceStatus(phase="Pending", reason=STARTING), bound)
@@ -314,6 +347,7 @@ class InstanceReports:
     def _remember_report(self, workload_id: ObjectId, numbers: tuple[int, int], report: LastReport | None) -> None:
         """Remembers the last report of the replica with this generation and number; None forgets it."""
         self.incomplete.discard(key := _replica_key(workload_id, numbers))
+        self._forget_repeats(workload_id)
         replicas = self._last_reports.setdefault(workload_id, {})
         replicas.pop(numbers, None)
         if report is not None:
@@ -523,7 +557,10 @@ class InstanceReports:
             return
         if obj["kind"] == "Namespace":
             self._due_namespaces.add(obj["metadata"]["name"])
-        elif obj["kind"] == "Instance":
+            return
+        if event.type != "MODIFIED":
+            self._forget_repeats(object_of(obj))
+        if obj["kind"] == "Instance":
             self._due.add((obj["metadata"]["namespace"], obj["spec"]["workload"]))
         elif not self.is_writing_status:
             self._due.add(_full_name(obj))

@@ -259,7 +259,7 @@ class Core:
     def receive_status(self, sender: PeerId, entries: Iterable[StatusEntry]) -> tuple[list[StatusAck], Effects]:
         """Acknowledges a batch of status records, and advances the coordinator once if any of them was new."""
         changes_before = self.statuses.renewals_heard - self.leases.repeats
-        acks = [self.statuses.read(sender, entry) for entry in entries]
+        acks = self.statuses.read_batch(sender, entries)
         has_news = self.statuses.renewals_heard - self.leases.repeats > changes_before
         return acks, self._report_locally(self.coordinator.tick()) if has_news else []
 

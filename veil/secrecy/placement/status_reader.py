@@ -1,6 +1,6 @@
 """Acts on the status records that reach a node: its coordinator hears the leases, and the gate decides what the node shows."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from veil.base.types import PeerId, ReplicaKey
@@ -18,7 +18,7 @@ from veil.secrecy.placement.reasons import STOPPED
 from veil.secrecy.placement.rules.eligibility import runs_once
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.rules.reach import has_share
-from veil.secrecy.placement.status.inbox import StatusInbox
+from veil.secrecy.placement.status.inbox import KeptRecord, StatusInbox
 from veil.secrecy.placement.trials import TrialAnswers
 
 _ENDS = ("Succeeded", "Failed")
@@ -39,18 +39,54 @@ class StatusReader:
         self._trials = trials
         self._reports = reports
 
+    def read_batch(self, sender: PeerId, entries: Iterable[StatusEntry]) -> list[StatusAck]:
+        """Does what :meth:`read` does for each entry. Most name a record again, and then only move clocks."""
+        self.gate.follow_changes()
+        now = self.local.now()
+        records = self.inbox.records_of(sender)
+        acks = []
+        for entry in entries:
+            kept = records.get(entry) if isinstance(entry, int) else None
+            if kept is not None and self._is_repeat(kept, now):
+                acks.append(self._repeat(sender, kept, now))
+            else:
+                acks.append(self.read(sender, entry))
+        return acks
+
+    def _is_repeat(self, kept: KeptRecord, now: float) -> bool:
+        """True if the record's holder stays, and the lease table and the gate still have what they made of that record."""
+        holder = kept.holder
+        lease = self._leases.get(holder.key) if holder is not None else None
+        if holder is None or lease is None or lease.last_renewal is not kept.record.report or lease.bound is not holder.bound:
+            return False
+        return not lease.moving and not self._leases.is_retired(holder.key) and self.gate.admit_again(holder, now)
+
+    def _repeat(self, sender: PeerId, kept: KeptRecord, now: float) -> StatusAck:
+        renew = kept.record.report
+        assert kept.holder is not None
+        assert isinstance(renew, Renew)
+        kept.named_s = now
+        self.renewals_heard += 1
+        reply = self._coordinator.on_renew(sender, renew, is_proven=True)
+        self._reports.report_held(kept.holder, renew.status, kept.record.details)
+        return StatusAck(is_kept=True, reply=reply)
+
     def read(self, sender: PeerId, entry: StatusEntry) -> StatusAck:
         """Acts on the newest record of the entry's replica. Only a record that counts is kept."""
         record, is_late = self.inbox.read(sender, entry)
         if record is None:
             return StatusAck(is_kept=False)
-        if isinstance(record.report, Renew):
-            reply = self._hear_lease(sender, record.report, record)
-            counts = self._show_held(sender, record.report, record)
+        report = record.report
+        reply = self._hear_lease(sender, report, record) if isinstance(report, Renew) else None
+        holder = None
+        if not isinstance(report, Renew):
+            counts = self._show_waiting(sender, report, is_queued=record.is_queued)
+        elif report.status.reason == STOPPED:
+            counts = self._show_stopped(sender, ReplicaClaim(report.bound, record.endorsements))
         else:
-            reply = None
-            counts = self._show_waiting(sender, record.report, is_queued=record.is_queued)
-        return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
+            holder = self._show_held(sender, report, record)
+            counts = holder is not None
+        return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record, holder), reply=reply)
 
     def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
         """Returns ``sender`` as a holder if the gate admits its record, and its claim has not ended. That renews no lease."""
@@ -90,29 +126,34 @@ class StatusReader:
         self.renewals_heard += 1
         return self._coordinator.on_renew(sender, renew, is_proven=is_proven)
 
-    def _show_held(self, sender: PeerId, renew: Renew, record: StatusRecord) -> bool:
-        """Shows a holder's status, and returns True if the gate admits the sender.
+    def _show_held(self, sender: PeerId, renew: Renew, record: StatusRecord) -> Holder | None:
+        """Shows a holder's status, and returns the holder if the gate admits the sender.
 
         A retired replica is not shown, or its Instance object would come back.
         """
-        key = key_of(renew.bound.leaf)
-        lease = self._leases.get(key_of(renew.bound.leaf))
-        is_retired = self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
         claim = ReplicaClaim(renew.bound, record.endorsements)
-        if renew.status.reason == STOPPED:
-            if self.gate.is_valid(sender, claim):
-                self._reports.ended_claims.note_stop(claim.leaf)
-            if is_free := self.gate.release(sender, claim):
-                self._reports.unheld(key, is_revoked=False)
-            if is_free and lease is None and not is_retired and key not in self._coordinator.backlog:
-                self._reports.on_gone(*key)
-            return is_free
         holder = self.gate.admit(sender, claim, is_moving=renew.moving)
-        if holder is not None and not is_retired:
+        if holder is not None and not self._is_retired_here(holder.key):
+            lease = self._leases.get(holder.key)
             if lease is not None and lease.bound.leaf == claim.leaf and lease.bound != claim.bound:
                 holder = replace(holder, bound=lease.bound)  # an append of its leaf that the holder has not seen yet
             self._reports.report_held(holder, self._leases.status_to_show(renew), record.details)
-        return holder is not None
+        return holder
+
+    def _show_stopped(self, sender: PeerId, claim: ReplicaClaim) -> bool:
+        """Handles the end of a claim, and returns True if that leaves the replica without a holder."""
+        key = key_of(claim.leaf)
+        if self.gate.is_valid(sender, claim):
+            self._reports.ended_claims.note_stop(claim.leaf)
+        if not self.gate.release(sender, claim):
+            return False
+        self._reports.unheld(key, is_revoked=False)
+        if not self._leases.has_holder(key) and not self._is_retired_here(key) and key not in self._coordinator.backlog:
+            self._reports.on_gone(*key)
+        return True
+
+    def _is_retired_here(self, key: ReplicaKey) -> bool:
+        return self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
 
     def _show_waiting(self, sender: PeerId, pending: PendingReason, *, is_queued: bool) -> bool:
         """Shows a coordinator's report on a replica without a holder, and returns False if the sender may not make it.

@@ -40,6 +40,8 @@ RETURN_RENEWALS = 3
 
 @dataclass(slots=True)
 class _Admission:
+    holder: Holder
+    verdict: ClaimVerdict
     claim: ReplicaClaim
     heard_s: float
     is_moving: bool
@@ -67,9 +69,25 @@ class HolderGate:
         self._verdicts.put(key, verdict)
         self._before_restart.pop(key, None)
         self._contested_s.pop(key, None)
-        self._admitted[key] = _Admission(claim, self.local.now(), is_moving)
+        holder = Holder(proof=ADMITTED, key=key, bound=claim.bound)
+        self._admitted[key] = _Admission(holder, verdict, claim, self.local.now(), is_moving)
         self._admitted.move_to_end(key)
-        return Holder(proof=ADMITTED, key=key, bound=claim.bound)
+        return holder
+
+    def follow_changes(self) -> None:
+        """Prepares :meth:`admit_again` for one batch of records, during which the view stays as it is."""
+        self._verdicts.follow_changes()
+
+    def admit_again(self, holder: Holder, now: float) -> bool:
+        """True if ``holder`` is the replica's last admission, and its claim is proven on the same grounds. It is heard then."""
+        admission = self._admitted.get(holder.key)
+        if admission is None or admission.holder is not holder:
+            return False
+        if admission.verdict is not self._verdicts.last_on(holder.key) or not admission.verdict.is_proven:
+            return False
+        admission.heard_s = now
+        self._admitted.move_to_end(holder.key)
+        return True
 
     def is_valid(self, sender: PeerId, claim: ReplicaClaim) -> bool:
         """True if the claim is the sender's own and counts, even if another node has the replica now."""

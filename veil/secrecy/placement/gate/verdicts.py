@@ -35,13 +35,17 @@ class Verdicts:
 
     def find(self, key: ReplicaKey, claim: ReplicaClaim) -> ClaimVerdict | None:
         """Returns the verdict on this very claim, unless it has lapsed."""
-        self._follow_changes()
-        verdict = self._by_workload.get(key.object_id, {}).get(key)
+        self.follow_changes()
+        verdict = self.last_on(key)
         return verdict if verdict is not None and verdict.claim == claim else None
+
+    def last_on(self, key: ReplicaKey) -> ClaimVerdict | None:
+        """Returns the verdict on the replica, as of the last :meth:`follow_changes`."""
+        return self._by_workload.get(key.object_id, {}).get(key)
 
     def lapsed(self) -> list[ReplicaKey]:
         """Returns the replicas whose claims need a new check."""
-        self._follow_changes()
+        self.follow_changes()
         return sorted(self._lapsed)
 
     def put(self, key: ReplicaKey, verdict: ClaimVerdict) -> None:
@@ -56,7 +60,8 @@ class Verdicts:
         if not verdicts:
             self._by_workload.pop(key.object_id, None)
 
-    def _follow_changes(self) -> None:
+    def follow_changes(self) -> None:
+        """Lets the verdicts lapse whose grounds have changed."""
         own_grounds = self._read_own_grounds()
         workloads = self._take_changes()
         if workloads is None or own_grounds != self._own_grounds:

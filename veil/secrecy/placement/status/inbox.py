@@ -1,11 +1,13 @@
 """A node keeps the newest status record that each sender has sent of each replica."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from veil.base.types import PeerId, ReplicaKey
 from veil.model.wire.peers.status import StatusEntry, StatusRecord
 from veil.model.wire.placement.holders import HELD_MAX
 from veil.model.wire.placement.rounds import Renew
+from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.leaves import key_of
 
@@ -22,10 +24,20 @@ def topic_of(record: StatusRecord) -> Topic:
 
 
 @dataclass(slots=True)
+class KeptRecord:
+    """Holds a record, and when its sender last named it. ``holder`` is what the gate made of it."""
+
+    record: StatusRecord
+    named_s: float
+    holder: Holder | None
+
+
+@dataclass(slots=True)
 class _Sender:
-    records: dict[int, StatusRecord] = field(default_factory=dict)
-    newest: dict[Topic, tuple[int, float]] = field(default_factory=dict)
-    """The number of each topic's record, and when the sender last named it."""
+    by_number: dict[int, KeptRecord] = field(default_factory=dict)
+    newest: dict[Topic, KeptRecord] = field(default_factory=dict)
+    oldest_s: float = float("-inf")
+    """No record was last named before this time."""
 
 
 class StatusInbox:
@@ -43,21 +55,26 @@ class StatusInbox:
         """
         state = self._senders.get(sender) or _Sender()
         if isinstance(entry, int):
-            return state.records.get(entry), False
-        number, _ = state.newest.get(topic_of(entry), (0, 0.0))
-        return (state.records[number], True) if number > entry.number else (entry, False)
+            kept = state.by_number.get(entry)
+            return (kept.record if kept else None), False
+        kept = state.newest.get(topic_of(entry))
+        return (kept.record, True) if kept and kept.record.number > entry.number else (entry, False)
 
-    def keep(self, sender: PeerId, record: StatusRecord) -> bool:
+    def records_of(self, sender: PeerId) -> Mapping[int, KeptRecord]:
+        """Returns the sender's records by number."""
+        return self._senders[sender].by_number if sender in self._senders else {}
+
+    def keep(self, sender: PeerId, record: StatusRecord, holder: Holder | None = None) -> bool:
         """Keeps a record that the caller has accepted. False if there is no room for it."""
         state = self._senders.setdefault(sender, _Sender())
         topic = topic_of(record)
         if topic in state.newest:
-            state.records.pop(state.newest.pop(topic)[0], None)
-        if len(state.newest) >= RECORDS_MAX or record.number in state.records:
+            state.by_number.pop(state.newest.pop(topic).record.number, None)
+        if len(state.newest) >= RECORDS_MAX or record.number in state.by_number:
             return False
-        state.newest[topic] = record.number, self.local.now()
+        state.newest[topic] = KeptRecord(record, self.local.now(), holder)
         if record.number:
-            state.records[record.number] = record
+            state.by_number[record.number] = state.newest[topic]
         return True
 
     def hears(self, holder: PeerId, key: ReplicaKey) -> bool:
@@ -71,7 +88,8 @@ class StatusInbox:
             return
         self._sweep_s = now + settings.renew_s
         for state in self._senders.values():
-            for topic, (number, named_s) in list(state.newest.items()):
-                if now - named_s >= settings.lease_s:
-                    del state.newest[topic]
-                    state.records.pop(number, None)
+            if now - state.oldest_s < settings.lease_s:
+                continue
+            for topic in [topic for topic, kept in state.newest.items() if now - kept.named_s >= settings.lease_s]:
+                state.by_number.pop(state.newest.pop(topic).record.number, None)
+            state.oldest_s = min((kept.named_s for kept in state.newest.values()), default=now)
