@@ -1,4 +1,4 @@
-"""Lists a node's loops, its duties. Each reads the whole state and does what is missing. The parts decide, not this module."""
+"""Lists a node's loops, its duties. Each reads the state and does what is missing. The parts decide, not this module."""
 
 import asyncio
 import logging
@@ -18,6 +18,7 @@ from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.epochs.gate import CONSENTS_S
+from veil.node.instances.changes import ChangedWorkloads
 from veil.node.instances.claims import LocalNode, kept_data
 from veil.node.instances.replicas import (
     BoundTemplates,
@@ -69,6 +70,11 @@ class Duties:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
         self._retries: dict[str, asyncio.TimerHandle] = {}
+        follow = partial(ChangedWorkloads, parts.state.store, parts.state.view, parts.local.clock)
+        self._placement_changes = follow(parts.replicas.placement.acting_shards)
+        self._foreign_changes = follow(self._shown_scope)
+        self._shown_changes = follow(self._shown_scope)
+        self._acting_changes = follow(parts.state.mesh.members)
 
     @cached_property
     def table(self) -> list[Periodic]:
@@ -87,7 +93,7 @@ class Duties:
             Periodic("name keys", parts.state.name_keys.sync, POLL_S, woken_by_registry=True),
             Periodic(Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S, rest_s=APPENDS_REST_S),
             Periodic(Duty.MEMBERSHIP, writers.membership.sync, POLL_S),
-            once_caught_up(Duty.ACTING, parts.state.acting.sync, POLL_S),
+            once_caught_up(Duty.ACTING, self._sync_acting, POLL_S),
             Periodic(Duty.KEY_EPOCH, self._sync_epochs, POLL_S),
             once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
             Periodic(Duty.AGENT, self._sync_agent, POLL_S),
@@ -236,17 +242,29 @@ class Duties:
         hosting = self._parts.replicas.hosting
         (hosting.slots or hosting.agent).set_desired(desired, ended, grace=grace)
 
+    async def _sync_acting(self) -> None:
+        with self._acting_changes.take() as among:
+            if among is None:  # no workload decides which home node acts
+                await self._parts.state.acting.sync()
+
+    def _shown_scope(self) -> object:
+        """Returns what decides whether this node shows a workload's Instances, besides the registry."""
+        return self._parts.replicas.placement.acting_shards(), self._parts.protocols.viewing.shown_namespaces()
+
     async def _sync_placement(self) -> None:
         store = self._parts.state.store
         placement = self._parts.replicas.placement
-        placement.set_wanted(wanted_replicas(store, placement.coordinates), ending_replicas(store, placement.coordinates))
+        with self._placement_changes.take() as among:
+            wanted = wanted_replicas(store, placement.coordinates, among)
+            placement.set_wanted(wanted, ending_replicas(store, placement.coordinates, among), among)
 
     async def _drop_foreign(self) -> None:
         state = self._parts.state
         coordinates = self._parts.replicas.placement.coordinates
-        drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
-        state.reports.drop_unheard(coordinates, state.viewpoint.is_home, self._parts.protocols.viewing.lists)
-        state.reports.former_holders.review()
+        with self._foreign_changes.take() as among:
+            drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show, among)
+            state.reports.drop_unheard(coordinates, state.viewpoint.is_home, self._parts.protocols.viewing.lists, among)
+            state.reports.former_holders.review(among)
 
     async def _sync_services(self) -> None:
         routing = self._parts.routing
@@ -283,8 +301,9 @@ class Duties:
 
     async def _check_shown(self) -> None:
         self._parts.state.reports.check_permissions()
-        if self._parts.state.reports.check_shown():
-            self._parts.forward.wake(Duty.STATUS)
+        with self._shown_changes.take() as among:
+            if self._parts.state.reports.check_shown(among):
+                self._parts.forward.wake(Duty.STATUS)
 
     async def _sync_status(self) -> None:
         self._parts.state.reports.refresh_workloads()

@@ -1,6 +1,6 @@
 """Decides which change wakes which loop of :mod:`veil.node.duties`.
 
-A loop looks at all objects, so one that every change woke would cost the square of their number. Each is woken only by what it
+Some loops look at all objects, so one that every change woke would cost the square of their number. Each is woken only by what it
 reads. Each also has a period: a change that is missing here costs that time, and nothing else. The tables here are for the
 loops that a :class:`Duty` names; every other loop says itself what wakes it (:class:`veil.node.loop.Periodic`).
 """

@@ -15,6 +15,7 @@ from veil.errors import VeilError
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.projection import Projection
 from veil.model.wire.objects import KINDS, Envelope
+from veil.node.view import NodeView
 from veil.secrecy.objects.contents import Contents
 
 log = logging.getLogger(__name__)
@@ -43,10 +44,15 @@ class HomeKeys:
         self._fetch = fetch
         self._sealed_here: set[Digest] = set()
         self._adopted: set[Digest] = set()
+        self._take_changes = NodeView(projection, key_epoch=lambda: None).follow_changes()
+        self._known_parts: dict[Digest, Envelope] = {}
 
     async def sync(self) -> None:
         """Gets the keys that are missing, and forgets those that this node needs no more. Level-triggered."""
-        parts = self._parts()
+        changed = self._take_changes()
+        if changed is None or changed:
+            self._known_parts = self._parts()
+        parts = self._known_parts
         fetched = dict[NamespaceId, Mapping[Digest, bytes]]()
         self._sealed_here.intersection_update(parts)
         if ended := self._adopted - parts.keys():

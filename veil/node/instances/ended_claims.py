@@ -11,6 +11,7 @@ from veil.model.store.objects import ObjectStore
 from veil.model.store.projection import Projection
 from veil.model.wire.objects import KINDS
 from veil.model.wire.placement.rounds import Leaf
+from veil.node.instances.changes import Among
 from veil.secrecy.placement.log.leaves import hash_of
 
 KIND = "EndedClaims"
@@ -48,9 +49,10 @@ class EndedClaims:
         stopped = {name: number for name, number in self._record(workload)["stopped"].items() if number >= generation}
         self._put(workload, generation, stopped)
 
-    def forget_deleted(self) -> None:
+    def forget_deleted(self, among: Among) -> None:
         """Removes the records of deleted workloads. An endorsement names its workload's uid, so it counts for no later one."""
-        for stored in self._store.list(KIND):
+        records = self._store.list(KIND) if among is None else [self._store.find(KIND, "", workload.hex()) for workload in among]
+        for stored in filter(None, records):
             name = stored["metadata"]["name"]
             if stored["spec"]["uid"] != self._uid(ObjectId(bytes.fromhex(name))):
                 self._store.delete(KIND, "", name)

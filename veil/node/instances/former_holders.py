@@ -20,10 +20,11 @@ from veil.model.rollout.state import TERMINATING, Desired, Observed
 from veil.model.store.names import object_of
 from veil.model.store.objects import ObjectStore
 from veil.model.wire.placement.rounds import InstanceStatus
+from veil.node.instances.changes import Among
 from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.holders import Holders, leaf_name
 from veil.node.instances.location import leaf_of
-from veil.node.instances.replicas import instances_of, placed_instances
+from veil.node.instances.replicas import instances_of, placed_instances, stored_workloads
 from veil.secrecy.objects import revisions
 from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.log.bindings import rank_of
@@ -66,6 +67,9 @@ class FormerHolders:
                 self._suspects[leaf_of(instance)] = None
         self._before_restart = set(map(leaf_of, placed_instances(store)))
         """The leaves that this node showed at its start, until their nodes have reported."""
+        self._unsettled: set[ObjectId] = set()
+        """The workloads whose holders have changed since the last review, and those for which time alone can bring a verdict."""
+        holders.subscribe(self._unsettled.add)
 
     def has(self, holder: Holder, status: InstanceStatus) -> bool:
         """True if ``holder``, which reports ``status``, must get nothing. One that is new here gets no time to stop."""
@@ -103,18 +107,26 @@ class FormerHolders:
         self._before_restart.discard(leaf)
         return not was_shown
 
-    def review(self) -> None:
+    def review(self, changed: Among = None) -> None:
         """Removes the holders whose time to stop is over, and notes the rollouts that have ended."""
+        workloads = stored_workloads(self._store, None if changed is None else sorted(self._unsettled.union(changed)))
+        self._unsettled.clear()
         now_s = self._clock.monotonic_s()
         going_since_s = {}
         rolled_out_since_s = {}
-        for workload in self._store.list("Workload"):
+        for workload in workloads:
             workload_id = object_of(workload)
             if is_task(workload) or not self._is_home(workload_id):
                 continue
             places = self._holders.places_of(workload_id)
             statuses = {key: status for key, (_, status) in places.items()}
-            for key in places.keys() - self._doubtful(workload, statuses) if self._suspects else ():
+            doubtful = self._doubtful(workload, statuses)
+            desired = desired_of(workload)
+            generation = desired.generation
+            is_rolling_out = desired.replicas > 0 and self._ended.rolled_out(workload_id) < generation
+            if doubtful or is_rolling_out:
+                self._unsettled.add(workload_id)
+            for key in places.keys() - doubtful if self._suspects else ():
                 self._suspects.pop(leaf_name(places[key][0]), None)
             for key in self._going(workload, statuses, first_to_go=self._going_since_s):
                 going_since_s[key] = self._going_since_s.get(key, now_s)
@@ -122,8 +134,7 @@ class FormerHolders:
                 if now_s - going_since_s[key] > self._patience_s + grace_s:
                     self._suspects[leaf_name(places[key][0])] = None
                     self._holders.remove(key)
-            generation = desired_of(workload).generation
-            if self._ended.rolled_out(workload_id) < generation and self._is_rolled_out(workload):
+            if is_rolling_out and self._is_rolled_out(workload):
                 since_s = self._rolled_out_since_s.get((workload_id, generation), now_s)
                 rolled_out_since_s[workload_id, generation] = since_s
                 has_old = any(key.generation < generation for key in self._holders.places_of(workload_id))
@@ -131,7 +142,7 @@ class FormerHolders:
                     self._ended.note_rollout(workload_id, generation)
         self._going_since_s = going_since_s
         self._rolled_out_since_s = rolled_out_since_s
-        self._ended.forget_deleted()
+        self._ended.forget_deleted(changed)
 
     def _going(
         self, workload: Obj, statuses: Mapping[ReplicaKey, InstanceStatus], *, first_to_go: Container[ReplicaKey]

@@ -27,6 +27,7 @@ from veil.model.store.readers import ObjectReader
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources
 from veil.model.wire.steering import Steering
+from veil.node.instances.changes import Among
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, replicas_waiting_for_claims
 from veil.secrecy.access.departed import owner_has_departed
 from veil.secrecy.objects.names.containers import by_name
@@ -43,27 +44,39 @@ def instances_of(store: ObjectReader, workload: ObjectId) -> list[Obj]:
     return store.grouped("Instance", object_of).of(workload)
 
 
-def placed_instances(store: ObjectStore) -> list[Obj]:
+def stored_workloads(store: ObjectStore, among: Among) -> list[Obj]:
+    """Returns the objects of these workloads."""
+    if among is None:
+        return store.list("Workload")
+    return [obj for workload in among for obj in store.grouped("Workload", object_of).of(workload)]
+
+
+def placed_instances(store: ObjectStore, among: Among = None) -> list[Obj]:
     """Returns the Instances that rounds place: all but the tasks of pools."""
-    return store.grouped("Instance", is_task).of(False)
+    if among is None:
+        return store.grouped("Instance", is_task).of(False)
+    return [instance for workload in among for instance in instances_of(store, workload) if not is_task(instance)]
 
 
-def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
+def wanted_replicas(store: ObjectStore, coordinates: Coordinates, among: Among = None) -> list[WantedReplica]:
     """Returns the replicas of the Instances whose shards this node coordinates, except those that are being deleted."""
-    return [replica for replica, is_ending in _replicas(store, coordinates) if not is_ending]
+    return [replica for replica, is_ending in _replicas(store, coordinates, among) if not is_ending]
 
 
-def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[ReplicaKey]:
+def ending_replicas(store: ObjectStore, coordinates: Coordinates, among: Among = None) -> list[ReplicaKey]:
     """Returns the replicas whose objects were deleted and stay until nothing of them runs: their successors wait for that."""
-    return [replica.key for replica, is_ending in _replicas(store, coordinates) if is_ending]
+    return [replica.key for replica, is_ending in _replicas(store, coordinates, among) if is_ending]
 
 
-def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[WantedReplica, bool]]:
+def _coordinated_instances(store: ObjectStore, coordinates: Coordinates, among: Among) -> list[Obj]:
+    if among is not None:
+        return placed_instances(store, list(filter(coordinates, among)))
     shards = store.grouped("Instance", _shard_of)
-    coordinated: list[Obj] = []
-    for shard, sample in shards.samples():
-        if coordinates(object_of(sample)):
-            coordinated += shards.of(shard)
+    return [instance for shard, sample in shards.samples() if coordinates(object_of(sample)) for instance in shards.of(shard)]
+
+
+def _replicas(store: ObjectStore, coordinates: Coordinates, among: Among) -> Iterator[tuple[WantedReplica, bool]]:
+    coordinated = _coordinated_instances(store, coordinates, among)
     for instance in sorted(coordinated, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])):
         workload_id = object_of(instance)
         spec = instance["spec"]
@@ -78,13 +91,15 @@ def _shard_of(instance: Obj) -> Shard | None:
     return None if is_task(instance) else shard_of(object_of(instance))
 
 
-def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
+def drop_foreign_instances(
+    store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool], among: Among = None
+) -> None:
     """Forgets Instances that are neither this node's to place nor its users' to see: another node coordinates them now.
 
     It also clears the deletion mark of Instances that stay for users to see: only the coordinator decides which of them end.
     """
     is_home = cache(is_home)
-    for instance in placed_instances(store):
+    for instance in placed_instances(store, among):
         workload_id = object_of(instance)
         metadata = metadata_of(instance)
         if not coordinates(workload_id) and not is_home(workload_id):

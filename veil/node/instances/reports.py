@@ -8,7 +8,9 @@ replica as running after a whole lease without a report.
 """
 
 import logging
+from collections import OrderedDict
 from collections.abc import Callable, Iterable
+from itertools import takewhile
 from typing import Literal, NamedTuple
 
 from msgspec.structs import replace
@@ -40,6 +42,7 @@ from veil.model.wire.peers.status import StatusDetails
 from veil.model.wire.placement.rounds import AnyBound, Bound, InstanceStatus, Leaf
 from veil.model.wire.steering import SHORT_PLACE_CHARS
 from veil.node.instances import once
+from veil.node.instances.changes import Among
 from veil.node.instances.containers import carry_over_containers, container_status
 from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.events import USUAL, InstanceEvents
@@ -47,7 +50,7 @@ from veil.node.instances.former_holders import FormerHolders
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
-from veil.node.instances.replicas import instances_of, placed_instances
+from veil.node.instances.replicas import instances_of, placed_instances, stored_workloads
 from veil.node.view import NodeView
 from veil.secrecy.access.departed import owner_has_departed
 from veil.secrecy.objects.metadata.notes import with_pod_notes
@@ -62,7 +65,7 @@ SILENT_RENEWALS = 3
 """How many renewals an unwanted replica may miss before its Instance is dropped. Its winner reports it while it ends."""
 
 SHOWS_S = 5.0
-"""How often the node asks for every workload whether it shows its Instances: no event reports a change of that."""
+"""How often the node looks whether it has begun or ceased to show a workload's Instances."""
 
 EARLY_MAX = 4096
 """How many statuses of unplaced replicas are kept while this node has not read their workloads. The oldest goes first."""
@@ -112,9 +115,12 @@ class InstanceReports:
         self.on_incomplete: Callable[[], None] = lambda: None
         self._lease_s = settings.lease_s
         self._silent_s = SILENT_RENEWALS * settings.renew_s
-        self._heard_s: dict[tuple[str, str], float] = {}
+        self._heard_s = OrderedDict[Name, float]()
+        """When each Instance was last reported. The silent ones come first."""
         self._last_reports: dict[ObjectId, dict[tuple[int, int], LastReport]] = {}
         self.holders = Holders(self._silent_s)
+        self._waiting_for_room: dict[ReplicaKey, InstanceStatus] = {}
+        """The last reports that name no node, and have a reason of LIKE_FULL."""
         self._repeats: dict[ObjectId, dict[ReplicaKey, _Repeat]] = {}
         """A workload's entries end when it or an Instance comes or goes, and when a report or a holder changes."""
         self.holders.subscribe(self._forget_repeats)
@@ -124,6 +130,8 @@ class InstanceReports:
         )
         self._details: dict[ReplicaKey, StatusDetails] = {}
         """The details that came with each last status. A signed renewal has none, so its sender is asked for them."""
+        self._may_lack_details: dict[ReplicaKey, None] = {}
+        """Includes every placed replica that is not in ``_details``."""
         self._failure_details: dict[ReplicaKey, tuple[str, str]] = {}
         """Holds each reason with the winner's error text, which serves as its message on nodes that may read it."""
         self._status_inputs: dict[tuple[str, str], list[str]] = {}
@@ -165,6 +173,7 @@ class InstanceReports:
             self.holders.put(holder, status)
         else:
             self._details.pop(key, None)
+            self._may_lack_details[key] = None
         if unchanged is not None:
             self._repeats.setdefault(key.object_id, {})[key] = _Repeat(holder, status, details, unchanged)
 
@@ -173,6 +182,7 @@ class InstanceReports:
 
     def _hear(self, instance: Name) -> None:
         self._heard_s[instance] = self._clock.monotonic_s()
+        self._heard_s.move_to_end(instance)
 
     def unheld(self, key: ReplicaKey, *, is_revoked: bool) -> None:
         """Removes the replica's holder. If its claim is revoked, the Instance shows as lost, unless its work has ended."""
@@ -201,6 +211,8 @@ class InstanceReports:
         self._early_reports.pop(key, None)
         if details is not None:
             self._details[key] = details
+        else:
+            self._may_lack_details[key] = None
         instance = self._find(workload_id, generation, replica)
         if instance is None:
             instance = self._create(workload_id, generation, replica) if self._shows(workload_id) else None
@@ -334,15 +346,10 @@ class InstanceReports:
 
     def check_permissions(self) -> None:
         """Updates the waiting replicas whose needed permissions have changed, since their coordinator's reason stays the same."""
-        for workload_id, replicas in list(self._last_reports.items()):
-            for numbers, (status, bound) in list(replicas.items()):
-                if bound is not None or status.reason not in LIKE_FULL:
-                    continue
-                instance = self._find(*(key := _replica_key(workload_id, numbers)))
-                if instance and self._with_permissions(instance, key, status).message != instance.get("status", {}).get(
-                    "message"
-                ):
-                    self._show(instance, workload_id, status, None)
+        for key, status in list(self._waiting_for_room.items()):
+            instance = self._find(*key)
+            if instance and self._with_permissions(instance, key, status).message != instance.get("status", {}).get("message"):
+                self._show(instance, key.object_id, status, None)
 
     def _remember_report(self, workload_id: ObjectId, numbers: tuple[int, int], report: LastReport | None) -> None:
         """Remembers the last report of the replica with this generation and number; None forgets it."""
@@ -354,6 +361,9 @@ class InstanceReports:
             replicas[numbers] = report
         elif not replicas:
             del self._last_reports[workload_id]
+        self._waiting_for_room.pop(key, None)
+        if report is not None and report[1] is None and report[0].reason in LIKE_FULL:
+            self._waiting_for_room[key] = report[0]
         if report is None or report[1] is None:
             self.holders.remove(key)
             self._details.pop(key, None)
@@ -399,13 +409,12 @@ class InstanceReports:
         self, matches: Callable[[InstanceStatus], bool]
     ) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
         placed = {}
-        for workload_id, reports in self._last_reports.items():
-            for numbers, (status, bound) in reports.items():
-                if bound is None or not matches(status):
-                    continue
-                key = _replica_key(workload_id, numbers)
-                if key not in self._details:
-                    placed[key] = PeerId(bound.leaf.peer), status
+        for key in list(self._may_lack_details):
+            status, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
+            if status is None or bound is None or key in self._details:
+                del self._may_lack_details[key]
+            elif matches(status):
+                placed[key] = PeerId(bound.leaf.peer), status
         return placed
 
     def show_containers(self, key: ReplicaKey, peer: PeerId, containers: Iterable[ContainerReport]) -> None:
@@ -440,6 +449,7 @@ class InstanceReports:
         coordinates: Callable[[ObjectId], bool],
         hears: Callable[[ObjectId], bool],
         viewed: Callable[[ReplicaKey], bool] = lambda key: False,
+        among: Among = None,
     ) -> None:
         """Drops silent replicas that no workload asks for, and shows others as lost after a lease of silence.
 
@@ -447,19 +457,17 @@ class InstanceReports:
         viewer, which hears only of changes. An Instance from before this node's start gets a few renewals to be heard in.
         """
         now_s = self._clock.monotonic_s()
-        heard_s = {}
-        unshown = {(workload_id, numbers) for workload_id, reports in self._last_reports.items() for numbers in reports}
+        self._follow_instances(among, now_s)
         unplaced: set[ObjectId] = set()
-        for obj in placed_instances(self._store):
-            workload_id = object_of(obj)
-            key = _full_name(obj)
-            heard_s[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
-            numbers = obj["spec"]["generation"], obj["spec"]["replica"]
-            unshown.discard((workload_id, numbers))
-            if (pod := self._once_pod(obj)) is not None:
-                self._lose_once(obj, pod, now_s - heard_s[key])
+        for key, silent_s in self._silences(now_s):
+            if (obj := self._store.find("Instance", *key)) is None:
+                del self._heard_s[key]
                 continue
-            silent_s = now_s - heard_s[key]
+            workload_id = object_of(obj)
+            numbers = obj["spec"]["generation"], obj["spec"]["replica"]
+            if (pod := self._once_pod(obj)) is not None:
+                self._lose_once(obj, pod, silent_s)
+                continue
             if coordinates(workload_id):
                 if silent_s > self._lease_s and self._is_stranded(workload_id, obj):
                     self._show_lost(obj, workload_id)
@@ -481,12 +489,27 @@ class InstanceReports:
                 unplaced.add(workload_id)
         for workload_id in unplaced:
             self._drop_surplus(workload_id)
-        for workload_id, numbers in unshown:
-            self._remember_report(workload_id, numbers, None)
-        self._heard_s = heard_s
         self._failure_details = {
             key: words for key, words in self._failure_details.items() if key[1:] in self._last_reports.get(key.object_id, {})
         }
+
+    def _follow_instances(self, among: Among, now_s: float) -> None:
+        """Begins to count the silence of new Instances, and forgets the reports on those that are gone."""
+        workloads = self._last_reports if among is None else among
+        unshown = {(workload_id, numbers) for workload_id in workloads for numbers in self._last_reports.get(workload_id, ())}
+        for obj in placed_instances(self._store, among):
+            unshown.discard((object_of(obj), (obj["spec"]["generation"], obj["spec"]["replica"])))
+            if (name := _full_name(obj)) not in self._heard_s:
+                self._heard_s[name] = now_s + self._silent_s - self._lease_s
+                self._heard_s.move_to_end(name, last=False)
+        for workload_id, numbers in unshown:
+            self._remember_report(workload_id, numbers, None)
+
+    def _silences(self, now_s: float) -> list[tuple[Name, float]]:
+        """Returns the Instances that have missed some renewals or were never heard, each with the length of its silence."""
+        latest_s = max(now_s - self._silent_s, now_s + self._silent_s - self._lease_s)
+        silent = takewhile(lambda name: self._heard_s[name] <= latest_s, self._heard_s)
+        return [(name, now_s - self._heard_s[name]) for name in sorted(silent)]
 
     def _show_lost(self, instance: Obj, workload_id: ObjectId, message: str = LOST) -> None:
         lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=message, observed_s=int(self._clock.now_s()))
@@ -565,9 +588,13 @@ class InstanceReports:
         elif not self.is_writing_status:
             self._due.add(_full_name(obj))
 
-    def check_shown(self) -> bool:
+    def check_shown(self, among: Among = None) -> bool:
         """Marks for a refresh the workloads whose status changes between shown, withheld and departed. True if there are any."""
-        outdated = [key for key, inputs in self._status_inputs.items() if inputs[0] != self._status_kind(self._id_of(key))]
+        outdated = []
+        for workload in stored_workloads(self._store, among):
+            inputs = self._status_inputs.get(_full_name(workload))
+            if inputs is not None and inputs[0] != self._status_kind(object_of(workload)):
+                outdated.append(_full_name(workload))
         self._due.update(outdated)
         return bool(outdated)
 

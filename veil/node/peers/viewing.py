@@ -22,6 +22,7 @@ from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.objects import KINDS, Envelope
 from veil.model.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
 from veil.node.instances.reports import InstanceReports
+from veil.node.view import NodeView
 from veil.secrecy.access.access import Access
 from veil.secrecy.access.table import Party
 from veil.secrecy.objects.contents import Contents
@@ -89,11 +90,18 @@ class Viewing:
         self._hears = hears
         self._on_keys = on_keys
         self._views: dict[NamespaceId, _NamespaceView] = {}
+        self._take_changes = NodeView(projection, key_epoch=lambda: None).follow_changes()
+        self._viewable: dict[NamespaceId, tuple[PeerId, ...]] = {}
+        self._by_namespace: dict[NamespaceId, Workloads] = {}
         mesh.serve(VIEW, CheckedHandler(self._check, self._serve))
 
     def shows(self, object_id: ObjectId) -> bool:
         """True if this node shows the workload's replicas as a viewer, from a home node's answer."""
         return namespace_of(object_id) in self._views and bool(self._views[namespace_of(object_id)].pages)
+
+    def shown_namespaces(self) -> set[NamespaceId]:
+        """Returns the namespaces for whose workloads :meth:`shows` is true."""
+        return {namespace for namespace, view in self._views.items() if view.pages}
 
     def lists(self, key: ReplicaKey) -> bool:
         """True if the last answer of a home node has this replica."""
@@ -102,11 +110,25 @@ class Viewing:
 
     async def sync(self) -> None:
         """Asks for every namespace that this node may view and is no home of, and forgets what it may not view any more."""
-        viewable = self._viewable_namespaces()
+        self._follow_changes()
+        viewable = self._viewable
         for namespace in [namespace for namespace in self._views if namespace not in viewable]:
             self._show(namespace, self._views.pop(namespace), _NamespaceView())
         for namespace, homes in viewable.items():
             await self._ask(namespace, homes)
+
+    def _follow_changes(self) -> None:
+        changed = self._take_changes()
+        if changed is None:
+            self._viewable = self._viewable_namespaces()
+            self._by_namespace = {}
+            changed = [row.object_id for row in self._projection.objects(KINDS["Workload"])]
+        for workload_id in changed:
+            workloads = self._by_namespace.setdefault(namespace_of(workload_id), {})
+            workloads.pop(workload_id, None)
+            row = self._projection.object(KINDS["Workload"], workload_id)
+            if row is not None and not row.deleting and (envelope := envelope_of(row)) is not None:
+                workloads[workload_id] = envelope
 
     def _viewable_namespaces(self) -> dict[NamespaceId, tuple[PeerId, ...]]:
         """Returns the home nodes of each namespace that this node may view and is no home node of."""
@@ -200,9 +222,8 @@ class Viewing:
                     self._reports.report(*key, replica.status, replica.bound)
 
     def _workloads(self, namespace: NamespaceId) -> Workloads:
-        rows = (row for row in self._projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) == namespace)
-        live = (row for row in rows if not row.deleting)
-        return {row.object_id: envelope for row in live if (envelope := envelope_of(row)) is not None}
+        self._follow_changes()
+        return dict(self._by_namespace.get(namespace, ()))
 
     # answering
 

@@ -81,7 +81,7 @@ class ClaimPlaces:
         await reconcile_each(filter(None, map(self._with_claim_status, self._workloads())), write, for_what="where its data is")
 
     def _workloads(self) -> list[Obj]:
-        return [obj for obj in self._store.list("Workload") if not is_task(obj) and has_data(obj["spec"]) and self._acts(obj)]
+        return list(filter(self._acts, self._store.grouped("Workload", _has_claims).of(True)))
 
     def _bind_claims(self, workloads: Iterable[Obj]) -> list[Obj]:
         """Returns the claims that have no node yet and can get one, each with that node in its status.
@@ -160,3 +160,7 @@ class ClaimPlaces:
             if not goes_by_claims(workload) and not self._writer.obstacle():
                 change[BY_CLAIMS] = True
         return {**workload, "status": {**(workload.get("status") or {}), **change}} if change else None
+
+
+def _has_claims(workload: Obj) -> bool:
+    return not is_task(workload) and has_data(workload["spec"])

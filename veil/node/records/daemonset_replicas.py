@@ -42,7 +42,7 @@ class ReplicaCounts:
 
     async def sync(self) -> None:
         """Updates the number of replicas of each workload with ``everyNode``."""
-        workloads = [obj for obj in self._store.list("Workload") if obj["spec"].get("everyNode") and self._acts(obj)]
+        workloads = list(filter(self._acts, self._store.grouped("Workload", _runs_everywhere).of(True)))
         await reconcile_each(workloads, self._reconcile, for_what="how many nodes should run it")
 
     def is_counted(self, workload: Obj) -> bool:
@@ -87,3 +87,7 @@ def _is_new_work(workload: Obj) -> bool:
     """
     desired = desired_of(workload)
     return desired.ends and desired.generation == workload["metadata"]["generation"]
+
+
+def _runs_everywhere(workload: Obj) -> bool:
+    return bool(workload["spec"].get("everyNode"))

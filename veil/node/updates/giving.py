@@ -22,6 +22,7 @@ from veil.model.wire.placement.rounds import Renew
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
 from veil.node.homes.shared_box import lock_box
+from veil.node.instances.changes import Among, ChangedWorkloads
 from veil.node.parts.core_parts import CoreParts
 from veil.secrecy.objects import revisions
 from veil.secrecy.placement.holder import Holder
@@ -51,6 +52,11 @@ class KeyGiver:
         self._clock = node.local.clock
         self._link = link
         self._deposited: dict[ObjectId, _WorkloadDeposits] = {}
+        self._changes = ChangedWorkloads(
+            node.state.store, node.state.view, self._clock, lambda: (node.state.mesh.members(), link.committee())
+        )
+        self._referring: set[ObjectId] = set()
+        """The workloads whose templates name an object that can change, or could not be read."""
         self.serve = CheckedHandler(self._check, self._answer)
 
     async def _check(self, sender: PeerId, payload: bytes) -> tuple[Holder, AnchoredWorkload] | RefusalReply:
@@ -97,13 +103,21 @@ class KeyGiver:
 
     async def sync_deposits(self) -> None:
         """Sends each member the deposits that it lacks. Level-triggered."""
-        if (committee := self._link.committee()) is None:
-            return
+        with self._changes.take() as among:
+            if (committee := self._link.committee()) is None:
+                return
+            await self._make_deposits(self._workloads(among), committee)
+        await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
+
+    async def _make_deposits(self, workloads: list[AnchoredWorkload], committee: ShareHolders) -> None:
         deposited = {}
-        for workload in self._workloads():
+        self._referring = {workload.object_id for workload in workloads}
+        for workload in workloads:
             with suppress(VeilError, *_MALFORMED):
                 body = await self._state.contents.template(workload.envelope)
                 spec = body.spec if body is not None else {}
+                if (body is not None or not workload.envelope.template) and not changeable_references(spec.get("template") or {}):
+                    self._referring.discard(workload.object_id)
                 keys = await self._keys(workload.envelope.namespace, spec.get("template") or {}, spec.get("objects") or {})
                 before = self._deposited.get(workload.object_id)
                 inputs = (workload.generation, keys, committee)
@@ -112,17 +126,15 @@ class KeyGiver:
                 elif keys.keys:
                     deposited[workload.object_id] = _WorkloadDeposits(inputs, _deposits(workload, keys, committee))
         self._deposited = deposited
-        await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
 
-    def _workloads(self) -> list[AnchoredWorkload]:
-        """Returns the unfinished workloads that may leave home, where a namespace has such objects and this node acts."""
+    def _workloads(self, among: Among) -> list[AnchoredWorkload]:
+        """Returns the unfinished workloads that may leave home and may need a deposit, where this node acts."""
         state = self._state
-        namespaces = {
-            namespace_of(row.object_id) for kind in ("ConfigMap", "Secret") for row in state.projection.objects(KINDS[kind])
-        }
-        ours = {namespace for namespace in namespaces if state.acting.of(namespace) == self._peer}
-        rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
-        workloads = filter(None, (find_workload(state.view, row.object_id) for row in rows))
+        if among is None:
+            among = [row.object_id for row in state.projection.objects(KINDS["Workload"])]
+        ids = sorted(self._referring.union(among))
+        ours = {namespace for namespace in set(map(namespace_of, ids)) if state.acting.of(namespace) == self._peer}
+        workloads = filter(None, (find_workload(state.view, object_id) for object_id in ids if namespace_of(object_id) in ours))
         return [workload for workload in workloads if not (workload.has_ended or self._is_kept_at_home(workload.envelope))]
 
     def _is_kept_at_home(self, workload: Envelope) -> bool:

@@ -172,7 +172,6 @@ class PlacementService:
         )
         self._active_s = self._local.now()
         self._expected_s = float("-inf")
-        self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._tasks = TaskSet(on_error=_log_failure)
         self._pad_work = PadWork(mesh, self._core, self._perform)
@@ -223,14 +222,15 @@ class PlacementService:
         self._local.last_epoch = last
         self._view_changed()
 
-    def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
+    def set_wanted(
+        self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = (), among: Collection[ObjectId] | None = None
+    ) -> None:
         """Sets the replicas that have an Instance object here, in the shards that this node coordinates.
 
-        ``ending`` are those whose objects wait until nothing of them runs any more. It is level-triggered.
+        ``ending`` are those whose objects wait until nothing of them runs any more. Both lists are complete for the workloads
+        ``among``, or without that for all. It is level-triggered.
         """
-        self._core.coordinator.set_wanted(wanted, ending)
-        if wanted != self._wanted:
-            self._wanted = wanted
+        if self._core.coordinator.set_wanted(wanted, ending, among):
             self._note_activity()
         self._woken.set()
 
@@ -360,6 +360,10 @@ class PlacementService:
     def coordinates(self, object_id: ObjectId) -> bool:
         """True if this node acts as the coordinator of the object's shard right now."""
         return self._core.coordinator.shards.is_acting(shard_of(object_id))
+
+    def acting_shards(self) -> list[Shard]:
+        """Returns the shards that this node coordinates right now."""
+        return self._core.coordinator.shards.acting()
 
     def coordinators_of(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         """Returns the nodes that may act for the object's shard now, in their order."""

@@ -6,7 +6,7 @@ that a node may have more room, as far as the replica has *credit*, its allowanc
 (:mod:`veil.secrecy.placement.coordinator.waiting.credit`).
 """
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Collection, Container, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
 
@@ -90,12 +90,12 @@ class BacklogEntry:
 
 
 class Backlog:
-    """Holds the wanted replicas; it is level-triggered, and is told all of them each time."""
+    """Holds the wanted replicas; it is level-triggered, and is told all of a workload's each time."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
         self._entries: dict[ReplicaKey, BacklogEntry] = {}
-        self._of_template: dict[tuple[ObjectId, Generation], list[BacklogEntry]] = {}
+        self._of_workload: dict[bytes, list[BacklogEntry]] = {}
         self._unheld: dict[ReplicaKey, BacklogEntry] = {}
         """The entries that may lack a holder. Only these cost a tick anything."""
         self._serials = count()
@@ -108,22 +108,22 @@ class Backlog:
     def get(self, key: ReplicaKey) -> BacklogEntry | None:
         return self._entries.get(key)
 
-    def set_wanted(self, wanted: list[WantedReplica]) -> set[ReplicaKey]:
-        """Replaces the whole list, and returns the replicas that are no longer wanted."""
+    def set_wanted(self, wanted: list[WantedReplica], among: Collection[ObjectId] | None = None) -> set[ReplicaKey]:
+        """Replaces the replicas of the workloads ``among``, or of all, and returns those that are no longer wanted."""
         by_key = {replica.key: replica for replica in wanted}
-        gone = set(self._entries) - set(by_key)
+        workloads = list(self._of_workload) if among is None else among
+        gone = {entry.wanted.key for workload in workloads for entry in self._of_workload.pop(workload, ())} - set(by_key)
         for key in gone:
             del self._entries[key]
             self._unheld.pop(key, None)
         now = self.local.now()
-        self._of_template = {}
         for key, replica in by_key.items():
             if (entry := self._entries.get(key)) is None:
                 entry = BacklogEntry(replica, now, now, next(self._serials))
                 self._entries[key] = entry
                 self._unheld[key] = entry
             entry.wanted = replica
-            self._of_template.setdefault((key.object_id, key.generation), []).append(entry)
+            self._of_workload.setdefault(key.object_id, []).append(entry)
         return gone
 
     def lost_holder(self, key: ReplicaKey) -> None:
@@ -157,7 +157,7 @@ class Backlog:
 
     def of_template(self, object_id: ObjectId, generation: Generation) -> list[BacklogEntry]:
         """Returns the replicas of that template that are wanted, placed or not."""
-        return list(self._of_template.get((object_id, generation), ()))
+        return [entry for entry in self._of_workload.get(object_id, ()) if entry.wanted.generation == generation]
 
     def keys_in(self, shard: Shard) -> list[ReplicaKey]:
         """Returns what is wanted in that shard, placed or not."""
@@ -217,9 +217,7 @@ class Backlog:
         now = self.local.now()
         if workload is None:
             self._news_s = now
-        for entry in self._entries.values():
-            if workload not in (None, entry.wanted.object_id):
-                continue
+        for entry in self._entries.values() if workload is None else self._of_workload.get(workload, ()):
             entry.news_s = now
             if entry.pause is not None:
                 entry.due_s = min(entry.due_s, max(now, entry.pause.earliest_s))

@@ -83,7 +83,7 @@ class Coordinator:
         self._countersigner = countersigner
         self._winners = Winners(local, leases)
         self._pools = WantedPools(local)
-        self._wanted: list[WantedReplica] = []
+        self._wanted: dict[ObjectId, list[WantedReplica]] = {}
         """The replicas that have an Instance object."""
         self.queue = CommitteeQueue(local)
         self.handover = Handover(local, self.backlog, self._conditions, self._circumstances)
@@ -153,16 +153,24 @@ class Coordinator:
 
     # the replicas that are wanted
 
-    def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
-        """Sets the replicas that have an Instance object here.
+    def set_wanted(
+        self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = (), among: Collection[ObjectId] | None = None
+    ) -> bool:
+        """Sets the replicas that have an Instance object here, of the workloads ``among`` or of all. True if they have changed.
 
         In the shards that this node coordinates, it retires the replicas that have left the list. It also retires those that are
         ``ending``, whose objects stay until no node holds them.
         """
-        self._wanted = wanted
-        with_pools = [*wanted, *self._pools.wanted_replicas()]
+        workloads = list(self._wanted) if among is None else among
+        before = {workload: self._wanted.pop(workload) for workload in workloads if workload in self._wanted}
+        after: dict[ObjectId, list[WantedReplica]] = {}
+        for replica in wanted:
+            after.setdefault(replica.object_id, []).append(replica)
+        self._wanted |= after
+        places = (place for place in self._pools.wanted_replicas() if among is None or place.object_id in among)
+        with_pools = [*wanted, *places]
         self._scheduler.note_wanted_changed()
-        for key in self.backlog.set_wanted(with_pools):
+        for key in self.backlog.set_wanted(with_pools, among):
             self._conditions.forget(key)
             self._stop_placing(key)
             if self.shards.is_acting(shard_of(key.object_id)):
@@ -173,6 +181,10 @@ class Coordinator:
             if self.shards.is_acting(shard_of(key.object_id)):
                 self._stop_placing(key)
                 self._retire(key)
+        return after != before
+
+    def _follow_pools(self) -> None:
+        self.set_wanted([replica for replicas in self._wanted.values() for replica in replicas])
 
     def _retire(self, key: ReplicaKey) -> None:
         self.takeovers.places.note_retired(key, self.leases.get(key))
@@ -221,7 +233,7 @@ class Coordinator:
         """Lets time pass: ends leases, advances rounds and appends, and opens new rounds."""
         self.shards.tick()
         if self._pools.tick():
-            self.set_wanted(self._wanted)
+            self._follow_pools()
         effects = self.rounds.take_last_messages()
         effects += self.handover.tick()
         effects += self._call_roll()
@@ -342,7 +354,7 @@ class Coordinator:
 
     def on_pool_wanted(self, signer: PeerId, request: PoolWanted) -> Effects:
         if self.shards.is_acting(shard_of(ObjectId(request.object_id))) and self._pools.on_wanted(signer, request):
-            self.set_wanted(self._wanted)
+            self._follow_pools()
         return self._scheduler.open_rounds()
 
     def on_places_held(self, signer: PeerId, answer: PlacesHeld) -> Effects:
@@ -382,7 +394,7 @@ class Coordinator:
         if has_new_status:
             self.takeovers.places.note_status(renew)
         if renew.status.reason == reasons.STOPPED and self._pools.remove_place(key):
-            self.set_wanted(self._wanted)
+            self._follow_pools()
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
         """Handles an append's outcome: ``appended``, ``conflict``, ``unknown``, or ``unwritten`` (this disk took no data)."""
