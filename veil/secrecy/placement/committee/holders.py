@@ -58,6 +58,8 @@ class _Holder:
     """Holds what one node has announced: its claims, each under the name that :func:`name_of` gives it."""
 
     claims: dict[bytes, ReplicaClaim] = field(default_factory=dict)
+    digest: bytes = digest_of(())
+    """The digest of the names of ``claims``."""
     heard_s: float = float("-inf")
     unjudged: set[bytes] = field(default_factory=set)
     """The names of the claims that may be to replicas which run at most once, and that this member has not confirmed yet."""
@@ -68,8 +70,10 @@ class _Holder:
     """The claims that this member has no ground to endorse yet, in the order in which they are judged again."""
     awaited: set[Leaf] = field(default_factory=set)
     """The unsigned claims that this member has granted: their replicas wait to start."""
+    lacking: list[Leaf] = field(default_factory=list)
+    """The endorsed claims that lack this member's signature."""
     unsent: list[Leaf] = field(default_factory=list)
-    """The endorsed claims that lacked this member's signature at the last announcement."""
+    """Those of them that have not got it since the last announcement."""
     granted: set[Leaf] = field(default_factory=set)
     """The claims of replicas that this member gave to this node last."""
     moving: set[Leaf] = field(default_factory=set)
@@ -118,11 +122,13 @@ class KnownHolders:
             if claim.leaf.peer == sender and len(holder.claims) < HELD_MAX:
                 self._add(holder, claim)
         holder.moving = {holder.claims[name].leaf for name in moving if name in holder.claims}
+        if holding.whole or holding.added or holding.dropped:
+            self._follow_claims(holder)
         self._review_claims(holder, [bound.leaf for bound in holding.added])
         self._single_runs.free(sender, holding.freed)
         self._record_single_runs(holder)
         self._single_runs.note_success(sender, holding.succeeded)
-        agrees = digest_of(holder.claims) == holding.digest
+        agrees = holder.digest == holding.digest
         holder.is_whole |= agrees
         if agrees and is_member:
             self._synced.add(sender)
@@ -149,18 +155,23 @@ class KnownHolders:
 
     # endorsements
 
-    def _review_claims(self, holder: _Holder, added: Sequence[Leaf]) -> None:
-        """Judges the new claims and some older ones, and finds the signatures that their holder lacks."""
+    def _follow_claims(self, holder: _Holder) -> None:
+        """Updates all that depends on the holder's list of claims, after that has changed."""
+        holder.digest = digest_of(holder.claims)
         claims = {claim.leaf: claim for claim in holder.claims.values()}
         holder.by_leaf = claims
         holder.signatures = {leaf: signature for leaf, signature in holder.signatures.items() if leaf in claims}
         holder.unsigned = {leaf: None for leaf in holder.unsigned if leaf in claims}
         holder.granted.intersection_update(claims)
         holder.awaited.intersection_update(claims)
-        holder.unsent = [leaf for leaf in holder.signatures if self._lacks_signature(claims[leaf])]
+        holder.lacking = [leaf for leaf in holder.signatures if self._lacks_signature(claims[leaf])]
+
+    def _review_claims(self, holder: _Holder, added: Sequence[Leaf]) -> None:
+        """Judges the new claims and some older ones, and has the signatures sent again that their holder lacks."""
+        holder.unsent = list(holder.lacking)
         for leaf in dict.fromkeys([*added, *islice(holder.unsigned, JUDGED_AGAIN_MAX)]):
-            if leaf in claims and leaf not in holder.signatures:
-                self._judge(holder, claims[leaf])
+            if leaf in holder.by_leaf and leaf not in holder.signatures:
+                self._judge(holder, holder.by_leaf[leaf])
 
     def _lacks_signature(self, claim: ReplicaClaim) -> bool:
         return self.local.peer not in dict(claim.endorsements.signatures)
@@ -201,6 +212,7 @@ class KnownHolders:
             holder.granted.add(leaf)
         holder.signatures[leaf] = self.endorser.sign(leaf)
         if self._lacks_signature(claim):
+            holder.lacking.append(leaf)
             holder.unsent.append(leaf)
 
     def _has_ground(self, claim: ReplicaClaim) -> bool:
