@@ -55,6 +55,12 @@ class Lease:
         waits = (reasons.WAITING_FOR_FINALITY, reasons.WAITING_FOR_KEY)
         return self.renewed and self.status.reason not in waits
 
+    @property
+    def is_settled(self) -> bool:
+        """True if its leaf is appended, and its winner was heard and waits for nothing that a coordinator sends."""
+        waits = (reasons.WAITING_FOR_KEY, reasons.WAITING_FOR_HOLDER)
+        return self.renewed and self.status.reason not in waits and isinstance(self.bound, Bound)
+
 
 class LeaseTable:
     """Holds all leases known here."""
@@ -62,6 +68,9 @@ class LeaseTable:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._leases: dict[ReplicaKey, Lease] = {}
+        self._of_workload: dict[bytes, dict[ReplicaKey, Lease]] = {}
+        self._unsettled: dict[ReplicaKey, None] = {}
+        """Includes every replica that :meth:`unsettled` returns."""
         self._earlier: dict[ReplicaKey, dict[PeerId, Lease]] = {}
         """Holders of earlier appends that have not said yet that they have stopped."""
         self._retired = BoundedDict[ReplicaKey, None](RETIRED_MAX)
@@ -98,6 +107,22 @@ class LeaseTable:
     def all(self) -> dict[ReplicaKey, Lease]:
         return dict(self._leases)
 
+    def of_template(self, workload: AnchoredWorkload) -> dict[ReplicaKey, Lease]:
+        """Returns the leases of the workload's present template."""
+        leases = self._of_workload.get(workload.object_id, {})
+        return {key: lease for key, lease in leases.items() if key.generation == workload.generation}
+
+    def unsettled(self) -> dict[ReplicaKey, Lease]:
+        """Returns the leases that are not settled."""
+        self._unsettled = {key: None for key in self._unsettled if key in self._leases and not self._leases[key].is_settled}
+        return {key: self._leases[key] for key in self._unsettled}
+
+    def _set(self, key: ReplicaKey, lease: Lease) -> None:
+        self._leases[key] = lease
+        self._of_workload.setdefault(key.object_id, {})[key] = lease
+        if not lease.is_settled:
+            self._unsettled[key] = None
+
     # renewals
 
     def open_renewal(self, sender: PeerId, signed: Signed) -> Renew:
@@ -133,6 +158,7 @@ class LeaseTable:
         current = self._leases.get(key)
         if current is not None and current.bound.leaf == bound.leaf:
             current.bound = self._stronger_proof(current.bound, bound)
+            self._set(key, current)
         elif current is None or rank_of(current.bound) < rank_of(bound):
             waiting = InstanceStatus(phase="Pending", reason=reasons.STARTING, observed_s=self.local.wall_s())
             self._put(key, Lease(bound, self.local.now(), False, waiting))
@@ -140,7 +166,7 @@ class LeaseTable:
     def _put(self, key: ReplicaKey, lease: Lease) -> None:
         """Sets the present lease. Another holder that was heard before may run on until it says that it has stopped."""
         before = self._leases.get(key)
-        self._leases[key] = lease
+        self._set(key, lease)
         if isinstance(lease.bound, Bound) or self.given_up.get(key) == hash_of(lease.bound.leaf):
             self.given_up.pop(key, None)
         if before is not None and before.renewed and before.peer != lease.peer:
@@ -158,6 +184,9 @@ class LeaseTable:
     def _drop(self, key: ReplicaKey) -> bool:
         """Ends a lease; True if the replica has no holder then. An earlier holder that still runs gets the lease back."""
         del self._leases[key]
+        del self._of_workload[key.object_id][key]
+        if not self._of_workload[key.object_id]:
+            del self._of_workload[key.object_id]
         self.on_unheld(key)
         self._forget_signed(key)
         others = self._earlier.get(key)
@@ -165,7 +194,7 @@ class LeaseTable:
             return True
         last = max(others.values(), key=lambda lease: rank_of(lease.bound))
         self._forget_earlier(key, last.peer)
-        self._leases[key] = last
+        self._set(key, last)
         return False
 
     def counts(self, renew: Renew, endorsements: Endorsements) -> bool:
@@ -291,7 +320,7 @@ class LeaseTable:
 
     def unappended_proofs(self) -> list[Countersigned]:
         """Returns the proofs of holders that are bound by signatures alone."""
-        return [lease.bound for lease in self._leases.values() if lease.renewed and isinstance(lease.bound, Countersigned)]
+        return [lease.bound for lease in self.unsettled().values() if lease.renewed and isinstance(lease.bound, Countersigned)]
 
     # retirement
 
@@ -322,8 +351,7 @@ class LeaseTable:
 
     def staying_replicas(self, workload: AnchoredWorkload) -> set[int]:
         """Returns the numbers of the present template's replicas that a node holds and is to keep."""
-        own = ((key, lease) for key, lease in self._leases.items() if key[:2] == (workload.object_id, workload.generation))
-        return {key.replica for key, lease in own if not lease.moving and not self.is_retired(key)}
+        return {key.replica for key, lease in self.of_template(workload).items() if not lease.moving and not self.is_retired(key)}
 
     def status_to_show(self, renew: Renew) -> InstanceStatus:
         """Returns the holder's status. A replica that is to move and cannot be placed gets a reason, so that it is replaced."""

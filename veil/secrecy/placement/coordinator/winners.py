@@ -66,7 +66,7 @@ class Winners:
         self._due_s = now + self.local.settings.bound_retry_s
         self._key_requests.clear()
         effects: Effects = []
-        for key, lease in self._leases.all().items():
+        for key, lease in self._leases.unsettled().items():
             waits = lease.status.reason == reasons.WAITING_FOR_KEY and key in self._proofs
             waits = waits or (lease.status.reason == reasons.WAITING_FOR_HOLDER and self.local.standby.log_may_lack())
             if (waits or not lease.renewed) and is_acting(shard_of(key.object_id)):

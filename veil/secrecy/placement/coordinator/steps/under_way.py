@@ -38,12 +38,14 @@ class ReplicasUnderWay:
         return self.nodes_of(workload)
 
     def nodes_of(self, workload: AnchoredWorkload) -> dict[int, PeerId]:
-        """Returns what :meth:`holders` does, for any workload. It reads all leases."""
+        """Returns what :meth:`holders` does, for any workload."""
         envelope = workload.envelope
         # A replica that has ended frees its node, unless each node is to run one replica: that node has had its own.
         freeing_phases = () if envelope.steering.every_node else ("Succeeded", "Failed")
         waiting = [*self.pending.appends_of(shard_of(workload.object_id)).waiting, *self.pending.signatures.waiting]
-        leaves = [lease.bound.leaf for lease in self.leases.all().values() if lease.status.phase not in freeing_phases]
+        leaves = [
+            lease.bound.leaf for lease in self.leases.of_template(workload).values() if lease.status.phase not in freeing_phases
+        ]
         leaves += [pending.accepted.leaf for pending in waiting]
 
         template = (workload.object_id, workload.generation)
