@@ -2,7 +2,7 @@
 
 :func:`veil.model.rollout.plan.next_step` decides what to do, and this module decides when to ask it: at an event of a Workload,
 at an event of one of its Instances that can change the plan, when an Instance has been ready for long enough, and in a periodic
-sweep. The sweep also finds changes whose events were lost with a watch, and Instances whose Workload is gone.
+sweep. The sweep finds deletions whose events were lost with a watch, so it also follows each new beginning of a watch.
 
 Status is not written here: the node computes a Workload's status from its Instances.
 """
@@ -28,6 +28,10 @@ from veil.model.rollout.state import TERMINATING
 log = logging.getLogger(__name__)
 
 SWEEP_S = 10.0
+SWEPT_PER_S = 50
+SWEEP_MAX_S = 600.0
+"""The pause after a sweep grows with the objects that it has read, from SWEEP_S up to this: its cost at rest stays level."""
+
 ORPHAN_GRACE_S = 5.0
 """How long an Instance without a Workload stays: a node that has just started may not have read the Workload yet.
 
@@ -35,7 +39,7 @@ If the controller has seen the Workload's deletion, it removes the Instance at o
 """
 
 FIRST_SWEEP_S = ORPHAN_GRACE_S + 0.5
-"""The first sweep comes when what was found without a Workload at the start has waited long enough."""
+"""How long after the beginning of a watch the sweep comes."""
 
 CREATED_AT_ONCE = 8
 """How many Instances of a Workload are created together. Replicas that reach the coordinator apart may cost a round each."""
@@ -77,6 +81,7 @@ class WorkloadController:
         self._now_s = now_s
         self._wall_s = wall_s
         self._facts: dict[tuple[str, WorkloadName], object] = {}
+        self._is_sweep_due = False
         self._deleted: set[WorkloadName] = set()
         self._missing_s: dict[WorkloadName, float] = {}
         self._steady: dict[WorkloadName, set[str]] = {}
@@ -103,6 +108,12 @@ class WorkloadController:
         if self._is_news("Instance", obj, (uid, observed), gone) and not stays_steady:
             self.queue.add(key)
 
+    def watch_began(self) -> None:
+        """Handles an object with which a watch begins. The watch before it may have missed a deletion."""
+        if not self._is_sweep_due:
+            self._is_sweep_due = True
+            self.queue.add_after(None, FIRST_SWEEP_S)
+
     def _is_news(self, kind: str, obj: Obj, facts: object, gone: bool) -> bool:
         """True if the event can change the plan: renewals change a status every few seconds and the plan hardly ever."""
         name = (kind, _key_of(obj))
@@ -111,8 +122,12 @@ class WorkloadController:
             self._facts[name] = facts
         return gone or before != facts
 
-    async def sweep(self) -> None:
-        """Queues every Workload that is not at rest, and Instances without one. Raises what the API raises."""
+    async def sweep(self) -> int:
+        """Queues every Workload that is not at rest, and Instances without one. Returns how many objects it has read.
+
+        Raises what the API raises.
+        """
+        self._is_sweep_due = False
         workloads = {_key_of(obj): obj for obj in (await self._api.list(WORKLOADS))["items"]}
         instances: dict[WorkloadName, list[Obj]] = {key: [] for key in workloads}
         for obj in (await self._api.list(INSTANCES))["items"]:
@@ -122,19 +137,19 @@ class WorkloadController:
         for key, own_instances in instances.items():
             if key not in workloads or next_step(*desired_and_observed(workloads[key], own_instances, self._wall_s())):
                 self.queue.add(key)
+        return len(workloads) + sum(map(len, instances.values()))
 
     async def _look(self, key: WorkloadName | None) -> float | None:
         """Does what is to be done now, and returns in how long the next Instance will have been ready for long enough."""
         if key is None:
-            await self.sweep()
-            return SWEEP_S
+            objects = await self.sweep()
+            return FIRST_SWEEP_S if self._is_sweep_due else min(max(objects / SWEPT_PER_S, SWEEP_S), SWEEP_MAX_S)
         self._steady.pop(key, None)
         workload = await self._api.find(WORKLOADS, key.name, key.namespace)
         instance_list = await self._api.list(INSTANCES, key.namespace, labels=f"{LABEL_WORKLOAD}={key.name}")
         instances: list[Obj] = instance_list["items"]
         if workload is None:
-            await self._orphaned(key, instances)
-            return None
+            return await self._orphaned(key, instances)
         self._missing_s.pop(key, None)
         planned_s = self._wall_s()
         desired, observed = desired_and_observed(workload, instances, planned_s)
@@ -158,15 +173,17 @@ class WorkloadController:
                 if isinstance(result, BaseException) and not isinstance(result, AlreadyExists):
                     raise result
 
-    async def _orphaned(self, key: WorkloadName, instances: list[Obj]) -> None:
+    async def _orphaned(self, key: WorkloadName, instances: list[Obj]) -> float | None:
+        """Removes the Instances of a Workload that is gone, or returns when to look again."""
         if instances and key not in self._deleted:
             since_s = self._missing_s.setdefault(key, self._now_s())
             if self._now_s() - since_s < ORPHAN_GRACE_S:
-                return
+                return ORPHAN_GRACE_S
         for obj in instances:
             await self._remove(key, obj["metadata"]["name"], str(obj["metadata"].get("uid", "")))
         self._missing_s.pop(key, None)
         self._deleted.discard(key)
+        return None
 
     async def _remove(self, key: WorkloadName, name: str, uid: str) -> None:
         """Removes an Instance, unless it is gone already or another one has its name by now."""
@@ -187,7 +204,7 @@ async def begin(memo: kopf.Memo, **_: Any) -> None:
     """Starts the controller. ``memo.client`` comes from ``connection.py``, which is loaded first."""
     memo.workloads = WorkloadController(memo.client)
     memo.workloads.queue.start()
-    memo.workloads.queue.add_after(None, FIRST_SWEEP_S)
+    memo.workloads.watch_began()
 
 
 @kopf.on.cleanup()
@@ -197,9 +214,13 @@ async def end(memo: kopf.Memo, **_: Any) -> None:
 
 @kopf.on.event(GROUP, VERSION, WORKLOADS.plural)
 async def workload_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
+    if event["type"] is None:
+        memo.workloads.watch_began()
     memo.workloads.workload_changed(event["object"], gone=event["type"] == "DELETED")
 
 
 @kopf.on.event(GROUP, VERSION, INSTANCES.plural)
 async def instance_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
+    if event["type"] is None:
+        memo.workloads.watch_began()
     memo.workloads.instance_changed(event["object"], gone=event["type"] == "DELETED")

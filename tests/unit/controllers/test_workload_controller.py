@@ -8,7 +8,15 @@ from typing import Any
 
 import pytest
 
-from controllers.workload import CREATED_AT_ONCE, ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
+from controllers.workload import (
+    CREATED_AT_ONCE,
+    FIRST_SWEEP_S,
+    ORPHAN_GRACE_S,
+    SWEEP_S,
+    SWEPT_PER_S,
+    WorkloadController,
+    WorkloadName,
+)
 from veil.base.types import Obj, rfc3339
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable, NotFound
@@ -247,6 +255,32 @@ async def test_the_sweep_repairs_what_no_event_told(api: MemoryApi, controller: 
     api.calls.clear()
     await sweep(controller)
     assert api.calls == ["list Workload", "list Instance"]
+
+
+@pytest.mark.parametrize("workloads", [500, 2000])
+async def test_sweeps_read_as_many_objects_a_second_at_any_size(
+    api: MemoryApi, controller: WorkloadController, workloads: int
+) -> None:
+    for number in range(workloads):
+        api.workload(0, name=f"w{number}")
+    controller.queue.add(None)
+    await asyncio.sleep(79)
+    assert api.calls.count("list Workload") * workloads == 80 * SWEPT_PER_S
+
+
+async def test_a_new_watch_has_a_missed_deletion_found_without_the_long_pause(
+    api: MemoryApi, controller: WorkloadController
+) -> None:
+    for number in range(2000):
+        api.workload(0, name=f"w{number}")
+    api.workload(1)
+    controller.queue.add(None)
+    await asyncio.sleep(1)
+    assert api.instances() == {"web-1-0"}
+    del api.objects["Workload", "shop", "web"]
+    controller.watch_began()
+    await asyncio.sleep(FIRST_SWEEP_S + ORPHAN_GRACE_S + 1)
+    assert api.instances() == set()
 
 
 async def test_failures_are_tried_again(api: MemoryApi, controller: WorkloadController) -> None:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 
 from veil.api.fields import as_served, check_fields
-from veil.api.kinds import BARE_POD, POD, Kind
+from veil.api.kinds import BARE_POD, INSTANCE, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.task_labels import task_filter
 from veil.api.kubernetes.views import also_about, is_shown, served
@@ -15,17 +15,21 @@ from veil.base.types import Obj
 from veil.client.kinds import EVENTS, PODS
 from veil.model.kube_rules.selectors import Match, lasting, selector
 from veil.model.manifest.kubernetes.bare_pods import workload_name
+from veil.model.rollout.names import LABEL_WORKLOAD
 from veil.model.store.objects import ObjectStore
 
 _BY_NAME = re.compile(r"(?:^|,)metadata\.name==?([^,=]+)")
 """Matches a field selector that asks for one object, and captures the name."""
+
+_BY_WORKLOAD = re.compile(rf"{re.escape(LABEL_WORKLOAD)}=([\w.-]+)")
+"""Matches the label selector by which the controller asks for a Workload's Instances, and captures the name."""
 
 
 def select(store: ObjectStore, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
     """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
     match = matcher(store, caller, target, query)
     kind = target.kind
-    stored_objects = objects_for(store, caller).list(kind.stored, target.namespace or None)
+    stored_objects = _candidates(store, caller, target, query)
     items = [listed(store, caller, kind, obj, query) for obj in stored_objects if match(obj)]
     if kind == POD:
         running = (obj for obj in stored_objects if not pod_names.is_of_deleted_pod(store, obj))
@@ -33,6 +37,19 @@ def select(store: ObjectStore, caller: Caller, target: RequestTarget, query: Map
         items += _pods_without_instance(store, caller, target.namespace, with_instance, query)
         items.sort(key=lambda pod: (pod["metadata"]["namespace"], pod["metadata"]["name"]))  # pages go by the served name
     return items
+
+
+def _candidates(store: ObjectStore, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
+    """Returns stored objects among which are all that the query selects."""
+    by_workload = _BY_WORKLOAD.fullmatch(query.get("labelSelector", ""))
+    if by_workload and target.kind is INSTANCE and target.namespace and not caller.sees_guests:
+        return store.grouped("Instance", _labelled_workload).of((target.namespace, by_workload[1]))
+    return objects_for(store, caller).list(target.kind.stored, target.namespace or None)
+
+
+def _labelled_workload(instance: Obj) -> tuple[str, str | None]:
+    metadata = instance["metadata"]
+    return metadata["namespace"], (metadata.get("labels") or {}).get(LABEL_WORKLOAD)
 
 
 def _pods_without_instance(
