@@ -1,6 +1,7 @@
 """What a node holds at rest with one workload placed, in a committee and outside of one, and what Kubernetes' machines hold.
 
-``python -m bench.at_rest RELEASE`` compares the members of this tree with those of a release, which rest beside them.
+``python -m bench.at_rest RELEASE`` compares the members of this tree with those of a release, which rest beside them. With
+``--founded`` it compares founders and their chains (:mod:`bench.chain.founders_at_rest`).
 
 A fourth node joins a development cluster after its ceremony. One Deployment puts a replica on every node, then all are left
 alone. RSS is of Veil's own processes and counts a shared page for each of them. PSS shares such pages out and includes
@@ -12,6 +13,7 @@ A node gains web3 when it first writes an object or reads a view, for example to
 import argparse
 import asyncio
 import json
+import os
 import statistics
 import tempfile
 import time
@@ -19,11 +21,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
+from bench.chain.founders_at_rest import compare_founders
 from bench.footprint import Footprint, all_processes_of, footprints_by_name
 from bench.joiner import add_node
 from bench.orchestrators import Demand, KubernetesOrchestrator, VeilOrchestrator
-from bench.rounds import Cluster
+from bench.rounds import PRODUCTION_KEYS, Cluster
 from tests.upgrade.released import RELEASES, check_out
 from veil.cli.dev_cluster.layout import Layout
 from veil.cli.dev_cluster.status import status_of
@@ -109,16 +113,21 @@ def compare(ours: Layout, released: Layout, rest_s: float) -> dict[str, Any]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.at_rest", description="A member at rest, beside one of a release.")
-    parser.add_argument("release", choices=RELEASES, help="its cluster has weak keys; this tree's has production keys")
+    parser.add_argument("release", choices=RELEASES, help="without --founded, only this tree's cluster has production keys")
+    parser.add_argument("--founded", action="store_true", help="compare founders with their chains: processor time and traffic")
+    parser.add_argument("--released-programs", metavar="PATH", help="VEIL_CHAIN_PROGRAMS for the release, if it has other builds")
     parser.add_argument("--rest", type=float, default=25.0, metavar="SECONDS", help="how long nodes are left alone first")
     options = parser.parse_args()
     if options.rest < 0:
         parser.error("--rest: at least 0")
     with ExitStack() as stack:
         source = check_out(options.release, Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-release-"))))
-        released = stack.enter_context(Cluster("containerd", options=(), source=source))
-        ours = stack.enter_context(Cluster("containerd"))
-        print(json.dumps(compare(Layout(ours.directory), Layout(released.directory), options.rest)))
+        founded = ["--founded"] if options.founded else []
+        with patch.dict(os.environ, {"VEIL_CHAIN_PROGRAMS": options.released_programs} if options.released_programs else {}):
+            released = stack.enter_context(Cluster("containerd", founded, source=source))
+        ours = stack.enter_context(Cluster("containerd", founded or PRODUCTION_KEYS))
+        figures = compare_founders if options.founded else compare
+        print(json.dumps(figures(Layout(ours.directory), Layout(released.directory), options.rest)))
 
 
 if __name__ == "__main__":
