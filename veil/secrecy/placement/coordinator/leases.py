@@ -246,6 +246,11 @@ class LeaseTable:
         stopped = renew.status.reason == reasons.STOPPED
         if bound.leaf.peer != sender or not (is_proven or self._is_bound(current, bound)):
             return False
+        is_plain = not renew.moving and key not in self.given_up
+        if is_plain and current is not None and current.last_renewal is renew and current.bound is bound:
+            current.heard_s = self.local.now()
+            self.repeats += 1
+            return True
         same = current if current is not None and current.bound.leaf == bound.leaf else None
         strongest = self._stronger_proof(same.bound, bound) if same is not None else bound
         lease = Lease(strongest, self.local.now(), True, renew.status, renew.moving, last_renewal=renew)
