@@ -2,7 +2,8 @@
 
 The node is the first home node of the namespace ``shop``. The rows of the chain are written straight into its projection. The
 other nodes are their keys alone: each sends status records and asks for names as often as a real one does.
-Claims need the endorsements of a committee of three, as in a founded cluster.
+Claims need the endorsements of a committee of three, as in a founded cluster. With ``in_all_roles`` the node also coordinates all
+shards, and hears the others' announcements as a member of that committee.
 """
 
 import asyncio
@@ -12,22 +13,32 @@ import selectors
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 from unittest.mock import AsyncMock, Mock, patch
 
+import msgspec
+
+from controllers.workload import WorkloadController, WorkloadName
 from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
+from veil.api.kinds import INSTANCE, WORKLOAD
+from veil.api.ports import Caller
+from veil.api.targets import RequestTarget
+from veil.api.verbs.listing import select
 from veil.base.identity import Identity, peer_id_text
 from veil.base.settings.node import NodeSettings
-from veil.base.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret
+from veil.base.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch, Generation, ObjectId, PeerId, Secret, Shard
 from veil.cli.nodes.features import features_for
+from veil.client.kinds import INSTANCES, Obj, Resource
 from veil.cluster.mesh.ports import Member, PeerState
 from veil.cluster.mesh.sealing import open_request, seal_reply, seal_request
 from veil.errors import ChainUnavailable, MeshUnavailable
 from veil.host.services.state import ServedInstance
 from veil.host.services.supervisor import CarrierSupervisor
+from veil.model.store.objects import WatchEvent
 from veil.model.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
 from veil.model.store.terms import TERM_BLOCKS
 from veil.model.store.writer import Writer
@@ -38,19 +49,22 @@ from veil.model.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelop
 from veil.model.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
 from veil.model.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
 from veil.model.wire.placement.endorsements import Endorsements
+from veil.model.wire.placement.holders import EndorsedHolding, HoldingHeard, digest_of, name_of
 from veil.model.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
+from veil.model.wire.placement.renewals import RENEWALS_MAX
 from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Renew
 from veil.model.wire.policy import NEW_CLUSTER, changed, write_policy
 from veil.model.wire.sealed import make_part, new_content_key, pad_to_class, unpad
 from veil.model.wire.signed import sign
 from veil.node import duties, node
+from veil.node.controllers import visible_to_controllers
 from veil.node.parts import cluster_state, listeners, local_resources, machine_hosting
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.peers.reachability import SERVICE_PORT
 from veil.node.peers.services import PERIOD_S, SERVICES
 from veil.secrecy.objects.copies import KEPT_PROTOCOL
 from veil.secrecy.objects.sealing import EpochKeys
-from veil.secrecy.placement.effects import HOLDINGS, PROBE
+from veil.secrecy.placement.effects import HOLDERS, HOLDINGS, PROBE
 from veil.secrecy.placement.gate.claims import endorsement_of
 from veil.secrecy.placement.log.leaves import make_bound
 from veil.secrecy.placement.rules.ranking import shard_of
@@ -68,8 +82,18 @@ FIGURES = Resources(containers={"main": ContainerResources(cpu_milli=250, memory
 
 OTHERS = "others"
 """Names the work of the made-up nodes, which is not the node's."""
+CONTROLLERS = "controllers"
 
-LEFT_OUT = ("follow the chain", "catch up", "controllers", "services' process", "operator's ether", "pressure", "own memory")
+LEFT_OUT = (
+    "follow the chain",
+    "catch up",
+    "controllers",
+    "services' process",
+    "operator's ether",
+    "pressure",
+    "own memory",
+    "memory at rest",
+)
 """These tasks of a node need another process, or measure the machine."""
 
 
@@ -137,13 +161,15 @@ class _Other:
     identity: Identity
     renewals: dict[Leaf, StatusRecord] = field(default_factory=dict)
     acknowledged: set[int] = field(default_factory=set)
+    announced: dict[Leaf, Digest] = field(default_factory=dict)
+    """The names of the claims that it has announced."""
     question: bytes = b""
 
 
 class MadeUpCluster:
     """Writes the chain's rows, and plays the other nodes."""
 
-    def __init__(self, parts: NodeParts, mesh: _Mesh, nodes: int) -> None:
+    def __init__(self, parts: NodeParts, mesh: _Mesh, nodes: int, *, in_all_roles: bool) -> None:
         self.parts = parts
         self.bounds: list[Bound] = []
         self.answered_bytes = 0
@@ -154,6 +180,7 @@ class MadeUpCluster:
         others = (Identity(Secret(sha256(b"node %d" % number))) for number in range(1, nodes))
         self._others = {one.peer_id: _Other(one) for one in others}
         self._block, self._numbers = 0, itertools.count(1)
+        self._in_all_roles = in_all_roles
         self._sequences = [0] * SHARDS
         self._committee = [self._own, *(other.identity for other in self._others.values())][:3]
 
@@ -171,20 +198,42 @@ class MadeUpCluster:
             writer.end_block(BlockRow(number=self._block, timestamp_s=now_s, term=writer.term, **head))  # type: ignore[arg-type]
 
     def found(self) -> None:
-        """Registers the nodes and the namespace, and begins a term that has them as its members."""
+        """Registers the nodes and the namespace, and begins a term. Only the nodes that came before it coordinate."""
+        peers = [self._own.peer_id, *self._others]
+        local = self.parts.replicas.placement.local
 
-        def register(writer: Writer) -> None:
-            for number, peer in enumerate((self._own.peer_id, *self._others)):
+        def register(writer: Writer, count: int) -> None:
+            for number, peer in enumerate(peers[:count]):
                 info = NodeInfo(peer=peer, sequence=1, name=f"n{number}", addresses=())
                 writer.put_node(NodeRow(peer=peer, operator=OPERATOR, status="Active", proven=True, info=info))
-            writer.put_namespace(NamespaceRow(namespace=SPACE, homes=(self._own.peer_id,)))
             writer.put_policy(write_policy(changed(NEW_CLUSTER, {"terms": ""})))
 
-        body = self._keep(encode(Body(spec={"homePeers": [peer_id_text(self._own.peer_id)]})))
-        self.write(register, self._anchor(Envelope(kind="Namespace", namespace="", name=NAMESPACE, uid=bytes(16), body=body)))
-        self.parts.replicas.placement.local._committees[tuple(member.peer_id for member in self._committee), 2] = 0.0
+        self.write(partial(register, count=1 if self._in_all_roles else len(peers)), self.namespace(NAMESPACE))
+        local._committees[tuple(member.peer_id for member in self._committee), 2] = 0.0
         self._block = TERM_BLOCKS
         self.write()
+        if self._in_all_roles:
+            self.write(partial(register, count=len(peers)))
+            local.committee = lambda: {member.peer_id for member in self._committee}  # type: ignore[method-assign]
+
+    def namespace(self, name: str) -> Change:
+        """Returns what writes a namespace of which the node is the home node."""
+        body = self._keep(encode(Body(spec={"homePeers": [peer_id_text(self._own.peer_id)]})))
+        anchor = self._anchor(Envelope(kind="Namespace", namespace="", name=name, uid=namespace_id(name), body=body))
+
+        def change(writer: Writer) -> None:
+            writer.put_namespace(NamespaceRow(namespace=namespace_id(name), homes=(self._own.peer_id,)))
+            anchor(writer)
+
+        return change
+
+    def past_append(self, shard: int) -> Change:
+        """Returns what writes an append whose replicas have long ended."""
+        self._sequences[shard] += 1
+        sequence = self._sequences[shard]
+        root = sha256(b"%d/%d" % (shard, sequence))
+        row = partial(LogRow, shard=Shard(shard), sequence=sequence, root=root, count=1, data=root, sender=OPERATOR)
+        return lambda writer: writer.append_log(row(block=self._block, term=writer.term))
 
     def config_map(self, name: str) -> Change:
         return self._for_homes("ConfigMap", name, {"data": {"name": name}})
@@ -269,6 +318,8 @@ class MadeUpCluster:
             self.switch(OTHERS)
             if other.renewals:
                 await self._renew(peer, other)
+            if self._in_all_roles:
+                await self._announce(peer, other)
             if other.renewals and asking:
                 other.question = other.question or self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE)))
                 answer = await self._deliver(peer, SERVICES, other.question)
@@ -280,9 +331,20 @@ class MadeUpCluster:
     async def _renew(self, peer: PeerId, other: _Other) -> None:
         records = list(other.renewals.values())
         entries = tuple(record.number if record.number in other.acknowledged else record for record in records)
-        letter = self._sealed(peer, STATUS, pad_to_class(encode(StatusBatch(entries=entries))))
-        acks = decode(unpad(await self._deliver(peer, STATUS, letter)), StatusAcks).acks
+        acks = []
+        for begin in range(0, len(entries), RENEWALS_MAX):
+            letter = self._sealed(peer, STATUS, pad_to_class(encode(StatusBatch(entries=entries[begin : begin + RENEWALS_MAX]))))
+            acks += decode(unpad(await self._deliver(peer, STATUS, letter)), StatusAcks).acks
         other.acknowledged = {record.number for record, ack in zip(records, acks, strict=True) if ack.is_kept}
+
+    async def _announce(self, peer: PeerId, other: _Other) -> None:
+        new = [record for leaf, record in other.renewals.items() if leaf not in other.announced]
+        added = {record.report.bound: record.endorsements for record in new if isinstance(record.report, Renew)}
+        other.announced |= {bound.leaf: name_of(encode(bound), endorsements) for bound, endorsements in added.items()}
+        digest = digest_of(other.announced.values())
+        holding = EndorsedHolding(whole=False, added=tuple(added), endorsements=tuple(added.values()), dropped=(), digest=digest)
+        answer = await self._deliver(peer, HOLDERS, self._sealed(peer, HOLDERS, encode(holding)))
+        assert decode(answer, HoldingHeard).agrees, "the member lacks a claim"
 
     def _sealed(self, sender: PeerId, protocol: str, payload: bytes) -> bytes:
         return seal_request(self._own.peer_id, sender, protocol, bytes(16), payload)
@@ -298,7 +360,7 @@ class MadeUpCluster:
 
 
 @asynccontextmanager
-async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCluster]:
+async def made_up_cluster(directory: Path, nodes: int, *, in_all_roles: bool = False) -> AsyncIterator[MadeUpCluster]:
     """Starts the node in the empty ``directory``, among ``nodes`` in all. It serves one Instance, so it needs the names too."""
     identity = Identity(Secret(sha256(b"home")))
     identity.save(directory / "peer.key")
@@ -331,7 +393,7 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
         parts.state.follower.caught_up = True
         work = duties.Duties(parts)
         parts.forward.loops = work.loops()
-        cluster = MadeUpCluster(parts, mesh, nodes)
+        cluster = MadeUpCluster(parts, mesh, nodes, in_all_roles=in_all_roles)
         cluster.found()
         await mesh.start()
         await parts.writers.membership.sync()
@@ -352,3 +414,64 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
 
 async def _accepts(host: str, port: int) -> bool:
     return True
+
+
+class _StoreApi:
+    """Answers the controller with the API's own selection. Each answer goes through JSON."""
+
+    def __init__(self, parts: NodeParts) -> None:
+        self._store = parts.state.store
+        self.visible = partial(visible_to_controllers, coordinates=parts.replicas.placement.coordinates)
+
+    async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
+        obj = self._store.find(resource.kind, namespace, name)
+        return _sent(obj) if obj is not None else None
+
+    async def list(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> Obj:
+        caller = Caller(name="controllers", controllers=True, visible=self.visible)
+        target = RequestTarget(kind=INSTANCE if resource == INSTANCES else WORKLOAD, namespace=namespace)
+        return _sent({"items": select(self._store, caller, target, {"labelSelector": labels, "fieldSelector": fields})})
+
+    async def create(self, resource: Resource, obj: Obj, namespace: str = "") -> Obj:
+        return _sent(self._store.put(obj))
+
+    async def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "") -> Obj:
+        return _sent(self._store.delete(resource.kind, namespace, name) or {})
+
+
+def _sent(obj: Obj) -> Obj:
+    return dict(msgspec.json.decode(msgspec.json.encode(obj)))
+
+
+class _MeteredController(WorkloadController):
+    def __init__(self, api: _StoreApi, switch: Callable[[str], None]) -> None:
+        super().__init__(api)
+        self._switch = switch
+
+    async def _look(self, key: WorkloadName | None) -> float | None:
+        self._switch(CONTROLLERS)
+        try:
+            return await super()._look(key)
+        finally:
+            self._switch("")
+
+
+@asynccontextmanager
+async def running_controller(parts: NodeParts, switch: Callable[[str], None]) -> AsyncIterator[None]:
+    """Runs the Workload controller during the block, without HTTP and kopf. ``switch`` is told CONTROLLERS while it plans."""
+    api = _StoreApi(parts)
+    controller = _MeteredController(api, switch)
+
+    def on_event(event: WatchEvent) -> None:
+        changed = controller.workload_changed if event.object["kind"] == "Workload" else controller.instance_changed
+        if api.visible(event.object):
+            changed(_sent(event.object), gone=event.type == "DELETED")
+
+    for kind in ("Workload", "Instance"):
+        parts.state.store.subscribe(kind, on_event)
+    controller.queue.start()
+    controller.watch_began()
+    try:
+        yield
+    finally:
+        await controller.queue.close()

@@ -7,14 +7,87 @@ from unittest.mock import patch
 
 import pytest
 
-from bench import growth
-from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
+from bench import growth, made_up
+from bench.made_up import NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster
+from controllers import workload as controller
 from tests.doubles.lines import lines_counted
+from veil.base.types import SHARDS
+from veil.node.instances import changes, events
 from veil.node.instances.location import replica_of
 from veil.node.instances.reports import SHOWS_S
+from veil.secrecy.objects import reader
 from veil.secrecy.placement.coordinator import leases
 from veil.secrecy.placement.gate import holders
 from veil.secrecy.placement.status_reader import StatusReader
+
+SIZES = {"objects": 30, "replicas": 20, "namespaces": 10, "history": 200}
+
+STILL_SCANNING = {
+    "objects": ("copies of contents", "demand for the key epoch", "rules for backups", "orders", "home keys", "pools left over"),
+    "replicas": ("copies of contents",),
+    "namespaces": ("copies of contents", "restrictions", "further homes"),
+    "history": ("show placements",),
+}
+"""These loops grow with that size, and are not run."""
+
+LINES_EACH_MAX = {"objects": 3, "replicas": 30, "namespaces": 20, "history": 3}
+"""How many lines one more of each may cost within ten seconds, without renewals.
+
+A coordinator reads all leases twice in a lease, and after another node's append.
+"""
+
+
+def write_each_kind(cluster: MadeUpCluster, second: int) -> None:
+    if second == 0:
+        cluster.write(cluster.config_map("new"), cluster.service("new"))
+        growth.add_workload(cluster, second)
+        cluster.report(cluster.bounds[0], ready=False)
+
+
+async def lines_in_all_roles(size: str, count: int) -> tuple[float, float]:
+    """Returns the lines of ten seconds at rest, and of ten seconds with a write of each kind."""
+    causes = {name: cause for name, cause in growth.ROLES_CAUSES.items() if name not in ("renewals", "names")}
+    async with growth.temporary_cluster(3, in_all_roles=True) as cluster:
+        kinds = (cluster.config_map, cluster.workload, cluster.service)
+        makers = {
+            "objects": lambda at: kinds[at % len(kinds)](f"old-{at}"),
+            "namespaces": lambda at: cluster.namespace(f"space-{at}"),
+            "history": lambda at: cluster.past_append(at % SHARDS),
+        }
+        cluster.write(*map(cluster.past_append, range(SHARDS)))  # each shard in use costs a tick some lines
+        cluster.write(*(map(makers[size], range(count)) if size in makers else ()))
+        async with growth.in_roles(cluster, count if size == "replicas" else 10):
+            await cluster.play()
+            with lines_counted() as meter:
+                at_rest = await growth.load(cluster, 2, meter, causes)
+                writing = await growth.load(cluster, 2, meter, causes, write_each_kind)
+    return 10 * at_rest["all"], 10 * writing["all"]
+
+
+def lines_for_each_more(size: str, monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    monkeypatch.setattr(made_up, "LEFT_OUT", (*made_up.LEFT_OUT, *STILL_SCANNING[size]))
+    monkeypatch.setattr(controller, "SWEEP_S", controller.SWEEP_MAX_S)  # as in a large cluster
+    monkeypatch.setattr(events, "PRUNE_EVERY_S", 600.0)  # it goes through all Events, of which there are TOTAL_MAX at most
+    monkeypatch.setattr(reader, "LOOK_AGAIN_S", 600.0)  # it goes through all namespaces
+    few, many = (in_virtual_time(lines_in_all_roles(size, factor * SIZES[size])) for factor in (1, 10))
+    return [(more - less) / (9 * SIZES[size]) for less, more in zip(few, many, strict=True)]
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("size", SIZES)
+def test_rest_and_a_write_cost_the_same_at_ten_times_the_size(size: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    lines = lines_for_each_more(size, monkeypatch)
+    print(size, lines)
+    assert max(lines) < LINES_EACH_MAX[size], lines
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("size", ["objects", "replicas", "namespaces"])
+def test_that_count_finds_loops_that_scan(size: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(changes, "FULL_PASS_S", 0.0)
+    lines = lines_for_each_more(size, monkeypatch)
+    print(size, lines)
+    assert min(lines) > LINES_EACH_MAX[size]
 
 
 def write_lines(objects: int) -> dict[str, float]:
@@ -119,4 +192,5 @@ def test_the_shortest_form_gives_every_figure(capsys: pytest.CaptureFixture[str]
     growth.main(["--short", "--json"])
     found = json.loads(capsys.readouterr().out)
     assert [set(each) for each in found["write_cpu_ms"].values()] == [{"ConfigMap", "Workload", "Service"}] * 6
-    assert all(found["home_cores"][state]["all"] > 0 for state in ("steady", "changing"))
+    assert all(found[field][state]["all"] > 0 for field in ("home_cores", "roles_cores") for state in ("steady", "changing"))
+    assert {"controllers", "committee"} <= set(found["roles_cores"]["changing"])
