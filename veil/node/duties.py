@@ -15,6 +15,7 @@ from veil.node.access import certificates
 from veil.node.child_logs import LOGS_S, ChildLogs
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
+from veil.node.conditions.idling import Idling
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.epochs.gate import CONSENTS_S
@@ -28,7 +29,7 @@ from veil.node.instances.replicas import (
     wanted_replicas,
 )
 from veil.node.instances.reports import SHOWS_S
-from veil.node.loop import LevelLoop, Periodic, Work
+from veil.node.loop import IDLE_S, LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.forward_references import Duty
 from veil.node.peers.containers import REPORTS_REST_S
@@ -45,6 +46,7 @@ RESYNC_S = 10.0
 POLL_S = 2.0
 """The period of loops that also follow changes without an event: SWIM's view, a process's end, a content's arrival."""
 HEALTH_S = 1.0
+IDLE_HEALTH_S = 5.0
 PRUNE_S = 600.0
 DEMAND_S = 15.0
 COPIES_S = 15.0
@@ -70,6 +72,9 @@ class Duties:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
         self._retries: dict[str, asyncio.TimerHandle] = {}
+        self.idling = Idling(
+            parts.local.clock, has_replicas=lambda: bool(parts.replicas.placement.bindings()), wake=self._wake_slowed
+        )
         follow = partial(ChangedWorkloads, parts.state.store, parts.state.view, parts.local.clock)
         self._placement_changes = follow(parts.replicas.placement.acting_shards)
         self._foreign_changes = follow(self._shown_scope)
@@ -96,7 +101,7 @@ class Duties:
             once_caught_up(Duty.ACTING, self._sync_acting, POLL_S),
             Periodic(Duty.KEY_EPOCH, self._sync_epochs, POLL_S),
             once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
-            Periodic(Duty.AGENT, self._sync_agent, POLL_S),
+            Periodic(Duty.AGENT, self._sync_agent, POLL_S, idle_s=IDLE_S),
             Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
             once_caught_up(Duty.FOREIGN, self._drop_foreign, RESYNC_S, rest_s=STATUS_REST_S),
             Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),
@@ -104,7 +109,7 @@ class Duties:
             once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             once_caught_up("restrictions", self._complete_restrictions, POLL_S),
-            Periodic("health", self._sync_health, HEALTH_S),
+            Periodic("health", self._sync_health, HEALTH_S, idle_s=IDLE_HEALTH_S),
             Periodic("own absence", self._sync_absence, POLL_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
             Periodic("API's certificate", parts.local.endpoint.renew, certificates.POLL_S),
@@ -143,9 +148,18 @@ class Duties:
     def loops(self) -> dict[str, LevelLoop]:
         """Makes all loops, by name."""
         return {
-            loop.name: LevelLoop(str(loop.name), self._guard_with_chain(loop), period_s=loop.period_s, rest_s=loop.rest_s)
+            loop.name: LevelLoop(
+                str(loop.name),
+                self._guard_with_chain(loop),
+                period_s=loop.period_s,
+                rest_s=loop.rest_s,
+                least_period_s=partial(self.idling.least_period_s, loop.idle_s),
+            )
             for loop in self.table
         }
+
+    def _wake_slowed(self) -> None:
+        self._parts.forward.wake(*(loop.name for loop in self.table if loop.idle_s))
 
     def _guard_with_chain(self, loop: Periodic) -> Work:
         """Returns the loop's work, which does nothing while the node's view is less complete than the loop needs."""
@@ -314,7 +328,12 @@ class Duties:
 
     async def _sync_health(self) -> None:
         health = self._parts.health
+        before = health.conditions.verdicts
         await health.conditions.sync()
+        if any(
+            kind not in before or before[kind].reason != verdict.reason for kind, verdict in health.conditions.verdicts.items()
+        ):
+            self.idling.note_change()
         health.events.sync()
         health.readiness.log_changes()
         self._parts.local.endpoint.write_status(self._parts.listeners.pids())

@@ -21,6 +21,9 @@ REST_MAX_S = 1.0
 """A loop that rests does so for REST_FACTOR times as long as its pass took, up to this: passes get longer with the number of
 objects, and on a machine that has more urgent work."""
 
+IDLE_S = 10.0
+"""The period of a loop that only looks after this node's replicas, while it has none."""
+
 Work = Callable[[], Awaitable[None]]
 
 
@@ -33,6 +36,8 @@ class Periodic:
     period_s: float
     _: KW_ONLY
     rest_s: float = 0.0
+    idle_s: float = 0.0
+    """The longer period of an idle node (:mod:`veil.node.conditions.idling`), for a loop that then has nothing urgent to do."""
     needs_chain: bool = False
     """True if the loop waits until the chain has been read, and while the node fetches ledgers after an absence.
 
@@ -56,13 +61,23 @@ class LevelLoop:
     """Calls ``work`` at the start, after :meth:`poke`, and every ``period_s`` without one.
 
     With ``rest_s`` the loop rests at least so long after each pass, and all pokes meanwhile make one pass. That is for loops that
-    no replica's start waits for. The first poke after a quiet time is followed at once.
+    no replica's start waits for. The first poke after a quiet time is followed at once. ``least_period_s`` can lengthen
+    the next period.
     """
 
-    def __init__(self, name: str, work: Work, *, period_s: float = 30.0, rest_s: float = 0.0) -> None:
+    def __init__(
+        self,
+        name: str,
+        work: Work,
+        *,
+        period_s: float = 30.0,
+        rest_s: float = 0.0,
+        least_period_s: Callable[[], float] = lambda: 0.0,
+    ) -> None:
         self.name = name
         self._work = work
         self._period_s = period_s
+        self._least_period_s = least_period_s
         self._rest_s = rest_s
         self._rested_s = -math.inf
         """When the rest after the last pass ends, by the event loop's clock."""
@@ -87,7 +102,7 @@ class LevelLoop:
         if self._rest_s:
             ended_s = clock.time()
             self._rested_s = ended_s + max(self._rest_s, min(REST_FACTOR * (ended_s - began_s), REST_MAX_S))
-        return on_beat(self._period_s)
+        return on_beat(max(self._period_s, self._least_period_s()))
 
     async def run(self) -> None:
         """Runs until it is cancelled."""

@@ -149,6 +149,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake, duties.table)
     channel.follow_policy()
     placement.subscribe_bindings(partial(wake, *WOKEN_BY_BINDINGS))
+    placement.subscribe_bindings(duties.idling.note_change)
     placement.subscribe_coordination(on_coordination_change)
     await duties.sync_draining()
     await placement.start()

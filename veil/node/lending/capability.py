@@ -6,7 +6,7 @@ from dataclasses import replace
 from veil.api.sources import ApiSources
 from veil.node.lending.desk import LendingDesk
 from veil.node.lending.reclaiming import MEASURE_S, PERIOD_S, LendingNode, Reclaiming
-from veil.node.loop import Periodic
+from veil.node.loop import IDLE_S, Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.ports.capability import Capability
@@ -40,8 +40,8 @@ class LendingCapability(Capability):
 
     def loops(self) -> Sequence[Periodic]:
         return (
-            Periodic("notices to guests", self._reclaiming.sync, PERIOD_S),
-            Periodic("memory of guests", self._reclaiming.measure, MEASURE_S, needs_chain=True),
+            Periodic("notices to guests", self._reclaiming.sync, PERIOD_S, idle_s=IDLE_S),
+            Periodic("memory of guests", self._reclaiming.measure, MEASURE_S, needs_chain=True, idle_s=IDLE_S),
         )
 
     def extend_api(self, sources: ApiSources) -> ApiSources:

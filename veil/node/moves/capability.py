@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.model.manifest.kubernetes.disruption_budgets import KIND
 from veil.model.wire.placement.moves import MOVE_TURNS
-from veil.node.loop import Periodic
+from veil.node.loop import IDLE_S, Periodic
 from veil.node.moves.asking import TurnRequests
 from veil.node.moves.judge import TurnJudge
 from veil.node.parts.core_parts import CoreParts
@@ -27,7 +27,7 @@ class MovesCapability(Capability):
         statuses = self._judge.sync_statuses
         kinds = (KIND, "Instance")
         return [
-            Periodic("turns to leave", self._requests.sync, ASK_S, needs_chain=True),
+            Periodic("turns to leave", self._requests.sync, ASK_S, needs_chain=True, idle_s=IDLE_S),
             Periodic("disruption budgets", statuses, STATUS_S, rest_s=STATUS_REST_S, needs_chain=True, woken_by_kinds=kinds),
         ]
 

@@ -6,7 +6,7 @@ from functools import partial
 from veil.cluster.mesh.serving import CheckedHandler
 from veil.model.wire.peers.updates import OBJECT_KEYS
 from veil.node.homes.committee import CommitteeLink, standby_committee
-from veil.node.loop import Periodic
+from veil.node.loop import IDLE_S, Periodic
 from veil.node.parts.core_parts import CoreParts
 from veil.node.ports.capability import Capability
 from veil.node.updates.fetching import UpdateFetcher
@@ -37,7 +37,7 @@ class UpdatesCapability(Capability):
         deposits = self._giver.sync_deposits
         kinds = ("ConfigMap", "Secret")
         return [
-            Periodic("changed objects", self._fetcher.sync, FETCH_S),
+            Periodic("changed objects", self._fetcher.sync, FETCH_S, idle_s=IDLE_S),
             Periodic("deposits of keys", deposits, DEPOSITS_S, rest_s=DEPOSITS_REST_S, needs_chain=True, woken_by_kinds=kinds),
             Periodic("kept keys", self._keeper.sweep, KEYS_SWEEP_S, removes=True),
             Periodic("kept objects", self._updated.sweep, SWEEP_S, needs_chain=True),
