@@ -56,7 +56,7 @@ class KeyGiver:
             node.state.store, node.state.view, self._clock, lambda: (node.state.mesh.members(), link.committee())
         )
         self._referring: set[ObjectId] = set()
-        """The workloads whose templates name an object that can change, or could not be read."""
+        """The workloads whose templates name an object that can change, or could not be read, or that await their shares."""
         self.serve = CheckedHandler(self._check, self._answer)
 
     async def _check(self, sender: PeerId, payload: bytes) -> tuple[Holder, AnchoredWorkload] | RefusalReply:
@@ -113,6 +113,10 @@ class KeyGiver:
         deposited = {}
         self._referring = {workload.object_id for workload in workloads}
         for workload in workloads:
+            if self._is_kept_at_home(workload.envelope):
+                if self._state.view.access.withholds_shares(workload.envelope):  # or a demand brings shares, unannounced
+                    self._referring.discard(workload.object_id)
+                continue
             with suppress(VeilError, *_MALFORMED):
                 body = await self._state.contents.template(workload.envelope)
                 spec = body.spec if body is not None else {}
@@ -128,14 +132,14 @@ class KeyGiver:
         self._deposited = deposited
 
     def _workloads(self, among: Among) -> list[AnchoredWorkload]:
-        """Returns the unfinished workloads that may leave home and may need a deposit, where this node acts."""
+        """Returns the unfinished workloads that may need a deposit, where this node acts."""
         state = self._state
         if among is None:
             among = [row.object_id for row in state.projection.objects(KINDS["Workload"])]
         ids = sorted(self._referring.union(among))
         ours = {namespace for namespace in set(map(namespace_of, ids)) if state.acting.of(namespace) == self._peer}
         workloads = filter(None, (find_workload(state.view, object_id) for object_id in ids if namespace_of(object_id) in ours))
-        return [workload for workload in workloads if not (workload.has_ended or self._is_kept_at_home(workload.envelope))]
+        return [workload for workload in workloads if not workload.has_ended]
 
     def _is_kept_at_home(self, workload: Envelope) -> bool:
         """True if home nodes guard it, or it lists only its owner: a committee that has its old values gets no new ones."""
