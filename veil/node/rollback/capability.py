@@ -118,9 +118,12 @@ class RollbackCapability(Capability):
         return self._node.local.journal.rounds.spent_since_start, approvals_ns
 
     async def _list_runs(self) -> None:
-        """The members' chain goes back with the machine, and shows its old head until it has heard the other validators."""
+        """The members' chain goes back with the machine, and shows its old head until it has heard the other validators.
+
+        That looks like a standstill, so the list waits for the end of a real one too.
+        """
         state = self._node.state
-        if not self._has_own_chain or state.follower.is_live or state.follower.standstill is not None:
+        if not self._has_own_chain or state.follower.is_live:
             await self._runs.make_list(self._node.writers.channel.complete_view, state.viewpoint.owns)
 
     async def _sweep(self) -> None:
