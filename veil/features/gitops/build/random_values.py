@@ -15,6 +15,7 @@ from veil.features.gitops.owner import Identity
 from veil.features.gitops.status import display_name
 from veil.model.kube_rules.field_paths import Path, fields_of, set_field, value_at
 from veil.model.manifest.validation.credentials import masked
+from veil.model.manifest.validation.explain import MASK
 from veil.model.manifest.withheld import withheld_from
 
 RandomFields = tuple[tuple[Path, Any], ...]
@@ -83,7 +84,8 @@ def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, O
         value = _replaced(first, in_use)
         if stored is not None and value != _replaced(second, in_use):  # no shorter field explains its random part
             value = stored
-            if all(isinstance(text, str) for text in (first, second, stored)) and len(first) >= TRACED_MIN_CHARS:
+            is_text = all(isinstance(text, str) for text in (first, second, stored))
+            if is_text and len(first) >= TRACED_MIN_CHARS and stored != MASK:
                 in_use |= {first: stored, second: stored}
         set_field(obj, path, base64.b64encode(value.encode("latin-1")).decode() if _is_encoded(obj, path) else value)
     return objects

@@ -17,6 +17,9 @@ def test_a_chart_cannot_copy_the_credentials_of_a_git_source() -> None:
         SOURCE: SimpleNamespace(obj=source, random=[(("spec", "credentials", "token"), SECOND)]),
         COPY: SimpleNamespace(obj=copy, random=[(("spec", "data", "text"), f"t={SECOND}")]),
     }
-    live = {SOURCE: {"kind": "GitSource", "metadata": {}, "spec": {"credentials": {"token": "stored"}}}}
+    live = {
+        SOURCE: {"kind": "GitSource", "metadata": {}, "spec": {"credentials": {"token": "stored"}}},
+        COPY: {"kind": "ConfigMap", "metadata": {}, "spec": {"data": {"text": "its own"}}},
+    }
     objects = with_stored_draws(drawn, live)
-    assert (objects[SOURCE]["spec"], objects[COPY]["spec"]) == ({"credentials": {"token": "***"}}, {"data": {"text": "t=***"}})
+    assert (objects[SOURCE]["spec"], objects[COPY]["spec"]) == ({"credentials": {"token": "***"}}, {"data": {"text": "its own"}})
