@@ -89,6 +89,7 @@ class Meetings:
         self._open: Counter[PeerId] = Counter()
         self._rates: Buckets[PeerId] = Buckets(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
         self._open_by_pair: Counter[Pair] = Counter()
+        self._open_by_seeker: Counter[PeerId] = Counter()
         self._sure_rates: Buckets[Pair] = Buckets(PAIR_SURE_BYTES_PER_S, PAIR_SURE_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
         self._sure_totals: Buckets[PeerId] = Buckets(RELAYED_BYTES_PER_S, RELAYED_BYTES_PER_S, MEMBERS_MAX, time.monotonic)
 
@@ -154,17 +155,19 @@ class Meetings:
                 self._sought.pop(pair, None)
 
     async def _bring_together(self, pair: Pair, connection: socket.socket) -> None:
-        is_sure = self._open_by_pair[pair] < PAIR_SURE and self._open[pair[0]] < 2 * RELAYED_MAX
+        is_sure = self._open_by_pair[pair] < PAIR_SURE and self._open_by_seeker[pair[0]] < 2 * RELAYED_MAX
         if not is_sure and any(self._open[member] >= RELAYED_MAX for member in pair):
             raise LimitExceeded(f"this node already relays RELAYED_MAX={RELAYED_MAX} connections for that member")
         self._open.update(pair)
         self._open_by_pair[pair] += 1
+        self._open_by_seeker[pair[0]] += 1
         try:
             other = await self._next(pair)
             await join(await stream(connection), await stream(other), lambda size: self._pace(pair, size))
         finally:
             self._open.subtract(pair)
             self._open_by_pair -= Counter([pair])
+            self._open_by_seeker[pair[0]] -= 1
 
     def _pace(self, pair: Pair, size: int) -> float:
         if self._sure_rates.take(pair, size) and self._sure_totals.take(pair[0], size):
