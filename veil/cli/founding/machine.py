@@ -328,7 +328,7 @@ class NewMachine:
             config = replace(config, namespace=name) if is_own else config
             replace_file(self.directory / "kubeconfig", kubeconfig.dump({cluster: config}, cluster).encode())
             if is_own is None:
-                self.steps.note(f"there is no namespace {name}, so the kubeconfig names none")
+                self.steps.note(f"there is no namespace {name}, so name yours with -n: `default` may belong to another member")
             elif not is_own:
                 hint = "make one with another name. Run the command again to go on without it"
                 raise Conflict(f"the namespace {name} does not belong to your organisation", hint=hint)

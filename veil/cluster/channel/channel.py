@@ -42,7 +42,7 @@ from veil.cluster.mesh.ports import Mesh
 from veil.errors import Conflict, LimitExceeded, StorageUnavailable, VeilError
 from veil.model.store.projection import Projection
 from veil.model.store.rows import ObjectRow
-from veil.model.wire.channel import Row
+from veil.model.wire.channel import Row, WriterUpdate
 
 log = logging.getLogger(__name__)
 
@@ -241,11 +241,7 @@ class Channel:
         """
         ahead = [(self.settling.settle, row) for row in self._projection.objects_ahead()]
         hidden = [(self.settling.delete_hidden, row) for row in self._projection.objects_behind()]
-        mine = [
-            (settle, row)
-            for settle, row in (*ahead, *hidden)
-            if self._members.settler(namespace_of(row.object_id)) == self._members.own
-        ]
+        mine = [(settle, row) for settle, row in (*ahead, *hidden) if self._settles(namespace_of(row.object_id))]
         at_once = asyncio.Semaphore(SETTLED_AT_ONCE)  # noqa: TID251 - one batch of this node's own transactions
 
         async def write(settle: Callable[[ObjectRow], Awaitable[object]], row: ObjectRow) -> bool:
@@ -260,3 +256,10 @@ class Channel:
                 return True
 
         return sum(await asyncio.gather(*(write(settle, row) for settle, row in mine)))
+
+    def _settles(self, namespace: NamespaceId) -> bool:
+        """True if it is this node's turn. What the owner's writer has signed alone is left to the owner's machines."""
+        head = self.ledgers.of(namespace).head
+        is_owners = head is not None and isinstance(head.update, WriterUpdate)
+        settler = self._members.settler(namespace, lambda peer: not is_owners or bool(self._members.of_owner(namespace, [peer])))
+        return settler == self._members.own

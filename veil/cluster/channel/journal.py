@@ -94,7 +94,7 @@ class ChannelJournal:
                 ledgers.append(Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)))
             except WireInvalid as error:
                 log.warning("the stored ledger of 0x%s is left out: %s", namespace.hex(), error.message)
-                self.joined[namespace] = NO_BLOCK
+                self.join(namespace, NO_BLOCK)
         return ledgers
 
     def unchecked(self) -> set[NamespaceId]:

@@ -221,3 +221,17 @@ async def test_a_writer_that_cannot_read_its_ledger_starts_and_asks_for_the_copy
             await alpha.apply(2)
         await founders.go_on(for_s=60)
         founders.assert_recorded(row)
+
+
+async def test_a_stranger_records_nothing_of_a_writer_when_the_channel_is_turned_off(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        stranger = founders.beta
+        await founders.world.set_homes([stranger.node, founders.alpha.node])
+        await asyncio.sleep(1)
+        for member in (founders.alpha, founders.second):
+            member.channel.recording.sync = AsyncMock()
+        ledger = await ledger_by(founders.alpha.node, replace(ROW, generation=FILLED_MAX), is_open=False)
+        assert await accepts(stranger.node, ledger.head)
+        stranger.chain.apply_in_order = AsyncMock(side_effect=ChainUnavailable("it would pay"))
+        assert await stranger.channel.settle() == 0
+        stranger.chain.apply_in_order.assert_not_called()
