@@ -112,7 +112,8 @@ def open_durable(path: Path, migrations: Sequence[str]) -> sqlite3.Connection:
 
 def _make_private(path: Path) -> None:
     """Creates the database's file if need be, with mode 0600. SQLite gives the files that it makes beside it the same mode."""
-    os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
+    if not path.exists():  # closing the file would release the locks of this process's other connections to it
+        os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
     for file in _files(path):
         if file.exists():
             file.chmod(0o600)

@@ -3,6 +3,8 @@
 import asyncio
 import random
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 from itertools import count
 from pathlib import Path
@@ -13,8 +15,17 @@ import pytest
 from tests.doubles.disk_key import DISK_KEY
 from tests.seeds import SEED
 from tests.waiting import ENOUGH_S
+from veil.base.types import ClusterId
 from veil.errors import NotFound
-from veil.model.store.objects import RV_BLOCK, UNHURRIED_S, WATCH_WINDOW_EVENTS, Gone, ObjectStore, WatchEvent
+from veil.model.store.objects import (
+    RV_BLOCK,
+    UNHURRIED_S,
+    WATCH_WINDOW_EVENTS,
+    Gone,
+    ObjectStore,
+    WatchEvent,
+)
+from veil.model.store.projection import Projection
 
 
 class Reserver:
@@ -199,6 +210,14 @@ async def test_a_reader_that_falls_behind_is_told() -> None:
     quiet = store.watch("Instance", start)
     store.put(obj("i", kind="Instance"))
     assert (await anext(quiet)).rv == store.resource_version, "another kind's events push nothing out"
+
+
+def test_another_program_that_opens_the_file_leaves_its_log_in_place(tmp_path: Path) -> None:
+    path = tmp_path / "store.db"
+    read = "import sqlite3, sys; file = sqlite3.connect(sys.argv[1]); file.execute('SELECT * FROM meta').fetchall(); file.close()"
+    with closing(Projection(path, ClusterId(bytes(32)))), closing(ObjectStore(path, reserve_rv=Reserver(), key=DISK_KEY)):
+        subprocess.run([sys.executable, "-c", read, path], check=True)
+        assert (tmp_path / "store.db-wal").exists()
 
 
 def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path) -> None:
