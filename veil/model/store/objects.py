@@ -32,6 +32,12 @@ from veil.model.store.schema import STORE_SCHEMA, STORE_VERSION
 WATCH_WINDOW_EVENTS = 4096
 """How many events of one kind a watcher can be behind."""
 
+WATCH_WINDOW_S = 600.0
+"""How long a watcher can be behind. Kubernetes keeps its history for five minutes. An event takes about 7 kB."""
+
+WATCH_WINDOW_MIN_EVENTS = 32
+"""This many events of a kind stay however old they are."""
+
 RV_BLOCK = 1000
 """How many resourceVersions are reserved in the journal at once."""
 
@@ -71,13 +77,16 @@ class _Window:
 
     def __init__(self) -> None:
         self.events: deque[WatchEvent] = deque()
+        self._added_s: deque[float] = deque()
         self.forgotten_rv = 0
         self.changed = asyncio.Event()
 
-    def add(self, event: WatchEvent) -> None:
-        if len(self.events) == WATCH_WINDOW_EVENTS:
-            self.forgotten_rv = self.events.popleft().rv
+    def add(self, event: WatchEvent, now_s: float) -> None:
         self.events.append(event)
+        self._added_s.append(now_s)
+        while len(self.events) > (WATCH_WINDOW_MIN_EVENTS if now_s - self._added_s[0] > WATCH_WINDOW_S else WATCH_WINDOW_EVENTS):
+            self.forgotten_rv = self.events.popleft().rv
+            self._added_s.popleft()
         self.changed.set()
         self.changed = asyncio.Event()
 
@@ -212,7 +221,7 @@ class ObjectStore:
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
         """Yields every change of ``kind``, and of the kinds ``also``, after ``since_rv``, in order, without end.
 
-        Raises Gone, at once or (for a reader that falls behind by WATCH_WINDOW_EVENTS) later.
+        Raises Gone, at once or (for a reader that falls behind by WATCH_WINDOW_EVENTS or WATCH_WINDOW_S) later.
         """
         if not self._opened_rv <= since_rv <= self._rv:
             raise Gone(
@@ -306,7 +315,7 @@ class ObjectStore:
         if self._key is not None and key[0] not in self.unwritten_kinds:
             self._dirty.add(key)
         self._flush()
-        self._window(key[0]).add(event)
+        self._window(key[0]).add(event, self._clock.now_s())
         self._any_change.set()
         self._any_change = asyncio.Event()
         for callback in self._subscribers.get(key[0], ()):

@@ -70,6 +70,7 @@ def make_cluster_state(local: LocalResources, forward: ForwardReferences) -> Clu
         directory / "store.db",
         reserve_rv=partial(local.journal.counters.reserve, "resource-version"),
         key=local.identity.disk_key,
+        clock=local.clock,
     )
     mesh = LibP2PMesh(
         local.identity,

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.seeds import SEED
 from tests.waiting import ENOUGH_S
@@ -21,6 +22,8 @@ from veil.model.store.objects import (
     RV_BLOCK,
     UNHURRIED_S,
     WATCH_WINDOW_EVENTS,
+    WATCH_WINDOW_MIN_EVENTS,
+    WATCH_WINDOW_S,
     Gone,
     ObjectStore,
     WatchEvent,
@@ -210,6 +213,23 @@ async def test_a_reader_that_falls_behind_is_told() -> None:
     quiet = store.watch("Instance", start)
     store.put(obj("i", kind="Instance"))
     assert (await anext(quiet)).rv == store.resource_version, "another kind's events push nothing out"
+
+
+async def test_old_events_expire_except_the_newest() -> None:
+    clock = HandClock()
+    store = ObjectStore(None, reserve_rv=Reserver(), clock=clock)
+    start = store.resource_version
+    for index in range(2 * WATCH_WINDOW_MIN_EVENTS):
+        store.put(obj("a", index=index))
+    clock.time_s += WATCH_WINDOW_S
+    store.put(obj("b"))
+    assert (await anext(store.watch("Workload", start))).rv == start + 1
+    clock.time_s += 1
+    store.put(obj("c"))
+    kept_from = store.resource_version - WATCH_WINDOW_MIN_EVENTS
+    assert (await anext(store.watch("Workload", kept_from))).rv == kept_from + 1
+    with pytest.raises(Gone):
+        store.watch("Workload", kept_from - 1)
 
 
 def test_another_program_that_opens_the_file_leaves_its_log_in_place(tmp_path: Path) -> None:
