@@ -86,8 +86,8 @@ class SharedChain:
     def nodes(self) -> NodeRows:
         return self._nodes
 
-    def log(self, shard: int) -> list[LogRow]:
-        return list(self._logs.get(shard, ()))
+    def newest_appends(self, shard: int, count: int) -> list[LogRow]:
+        return list(self._logs.get(shard, ())[-count:])
 
     def log_at(self, shard: int, sequence: int) -> LogRow | None:
         log = self._logs.get(shard, ())

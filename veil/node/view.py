@@ -97,8 +97,8 @@ class NodeView:
     def nodes(self) -> NodeRows:
         return self._projection.nodes()
 
-    def log(self, shard: int) -> list[LogRow]:
-        return self._projection.log(shard)
+    def newest_appends(self, shard: int, count: int) -> list[LogRow]:
+        return self._projection.newest_appends(shard, count)
 
     def log_at(self, shard: int, sequence: int) -> LogRow | None:
         return self._projection.log_at(shard, sequence)

@@ -1,7 +1,7 @@
 """Tracks where the placement logs end, as this node's view has them, without reading them again each time."""
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from veil.base.types import Shard
 from veil.model.store.rows import LogRow
@@ -39,17 +39,16 @@ class LogTail:
         index = sequence - self._rows[0].sequence
         return self._rows[index] if index >= 0 else self._view.log_at(self._shard, sequence)
 
-    def advance(self) -> list[LogRow]:
-        """Returns the rows that are new since the last call, oldest first.
+    def advance(self) -> Iterable[LogRow]:
+        """Returns the rows that are new since the last call. After a reorg these include rows that replace others.
 
-        After a reorg these include rows that replace others.
+        If the whole log is new, its rows are read only as the caller asks for them: a year's would fill the memory.
         """
         while self._rows and self._view.log_at(self._shard, self._rows[-1].sequence) != self._rows[-1]:
             self._rows.pop()
-        if not self._rows and self._view.log_at(self._shard, 1) is not None:
-            rows = self._view.log(self._shard)
-            self._rows.extend(rows)
-            return rows
+        if not self._rows:
+            self._rows.extend(self._view.newest_appends(self._shard, ROWS_KEPT))
+            return self.since(0)
         new = []
         while (row := self._view.log_at(self._shard, self.sequence + 1)) is not None:
             self._rows.append(row)

@@ -1,6 +1,7 @@
 """Whose turn it is: ranks by term, the log that they follow, and who acts when somebody is silent."""
 
 import random
+from unittest.mock import Mock
 
 from tests.unit.secrecy.placement.simulator.doubles import StaticView, node_row
 from veil.base.types import SHARDS
@@ -41,10 +42,10 @@ def test_shards_are_spread(table):
 
 def test_a_tail_follows_appends_and_reorgs(table):
     tail = LogTail(table.view, 1)
-    assert tail.advance() == []
+    assert list(tail.advance()) == []
     table.view.append(1, 1, b"a" * 32, block=250)
     table.view.append(1, 2, b"b" * 32, block=252)
-    assert [row.sequence for row in tail.advance()] == [1, 2]
+    assert {row.sequence for row in tail.advance()} == {1, 2}
     assert tail.advance() == []
     del table.view.logs[1][2]
     assert tail.advance() == []
@@ -67,7 +68,18 @@ def test_a_tail_keeps_few_rows_and_still_gives_all_and_survives_a_deeper_reorg(t
     for sequence in sequences[1:]:
         del table.view.logs[1][sequence]
     table.view.append(1, 2, b"b" * 32, block=99)
-    assert (tail.advance()[-1].root, tail.sequence) == (b"b" * 32, 2)
+    assert ({row.root for row in tail.advance()}, tail.sequence) == ({b"a" * 32, b"b" * 32}, 2)
+
+
+def test_a_start_reads_only_the_end_of_a_long_log(table, monkeypatch):
+    for sequence in range(1, 1001):
+        table.view.append(1, sequence, b"a" * 32, block=sequence)
+    read = Mock(wraps=table.view.log_at)
+    monkeypatch.setattr(table.view, "log_at", read)
+    tail = LogTail(table.view, 1)
+    rows = iter(tail.advance())
+    assert (tail.sequence, next(rows).sequence, read.call_count) == (1000, 1000, 0)
+    assert len(list(rows)) == 999
 
 
 def shards_of(table, number):

@@ -579,6 +579,9 @@ class StaticView:
     def log(self, shard):
         return [row for _, row in sorted(self.logs.get(shard, {}).items())]
 
+    def newest_appends(self, shard, count):
+        return self.log(shard)[-count:]
+
     def log_at(self, shard, sequence):
         return self.logs.get(shard, {}).get(sequence)
 
