@@ -8,12 +8,12 @@ from veil.model.released.sentences import IN_QUEUE
 from veil.model.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.model.wire.site_rules import SiteRule
 from veil.secrecy.placement import reasons
-from veil.secrecy.placement.coordinator.backlog import BacklogEntry
+from veil.secrecy.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.secrecy.placement.coordinator.leases import LeaseTable
 from veil.secrecy.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.secrecy.placement.effects import Effects, Show
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.rules.eligibility import find_workload, runs_once
+from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_workload, runs_once
 
 _SITE_REASONS = tuple(rule.value for rule in SiteRule)
 """The message of these names the sites that refuse, so it is shown again when it changes."""
@@ -134,6 +134,12 @@ class Conditions:
         """Forgets a replica that no longer waits."""
         self._shown.pop(key, None)
         self._queued_s.pop(key, None)
+
+    def forget_deleted(self, backlog: Backlog) -> None:
+        """Forgets the replicas of deleted workloads. A holder's last report or its silence can come after :meth:`forget`."""
+        for key in list(self._shown):
+            if key not in backlog and self.local.view.object(WORKLOAD, key.object_id) is None:
+                self.forget(key)
 
     def queued_for_s(self, key: ReplicaKey) -> float:
         """Returns how long ago the replica was first shown to wait for the committee; infinity if it was not."""

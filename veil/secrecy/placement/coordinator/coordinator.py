@@ -81,6 +81,7 @@ class Coordinator:
         self._sites = SiteRefusals(local)
         self._circumstances = functools.partial(circumstances_of, local, self._sites)
         self._countersigner = countersigner
+        self._forget_s = 0.0
         self._winners = Winners(local, leases)
         self._pools = WantedPools(local)
         self._wanted: dict[ObjectId, list[WantedReplica]] = {}
@@ -244,6 +245,7 @@ class Coordinator:
         effects += self._binder.tick()
         effects += self._winners.prompt_retired()
         effects += self._report_gone()
+        self._forget_deleted()
         return effects + self._scheduler.open_rounds()
 
     def _call_roll(self) -> Effects:
@@ -259,6 +261,13 @@ class Coordinator:
             if self.shards.is_acting(shard_of(key.object_id)):  # a node that does not act may simply get no renewals
                 effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
         return effects
+
+    def _forget_deleted(self) -> None:
+        if self.local.now() >= self._forget_s:
+            self._forget_s = self.local.now() + self.local.settings.lease_s
+            self.leases.forget_deleted()
+            self._conditions.forget_deleted(self.backlog)
+            self._winners.forget_unheld()
 
     def _report_gone(self) -> Effects:
         """Reports the retired replicas that no node holds, as far as one lease of listening can tell."""

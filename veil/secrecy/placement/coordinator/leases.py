@@ -396,6 +396,14 @@ class LeaseTable:
         self.given_up |= {key: hash_of(self._leases[key].bound.leaf) for key in over}
         return [key for key in over if self._drop(key)]
 
+    def forget_deleted(self) -> None:
+        """Forgets the replicas of deleted workloads that have gone. A holder that turns up is told to stop in any case."""
+        for table in (self._retired, self.given_up):
+            for key in list(table):
+                is_over = key not in self._leases and key not in self._retiring
+                if is_over and self.local.view.object(WORKLOAD, key.object_id) is None:
+                    del table[key]
+
     def _late_keys(self) -> list[ReplicaKey]:
         """Returns the replicas whose leases may be over.
 

@@ -41,6 +41,10 @@ class Winners:
         """Forgets a winner that has what it needs, or does not hold the replica."""
         self._proofs.pop(key, None)
 
+    def forget_unheld(self) -> None:
+        """Forgets the winners whose leases have ended without an answer."""
+        self._proofs = {key: proof for key, proof in self._proofs.items() if self._leases.has_holder(key)}
+
     def note_retired(self, key: ReplicaKey) -> None:
         """Notes that a replica is to stop. The holder of a deleted workload reads that on the chain, and needs no prompt."""
         lease = self._leases.get(key)
