@@ -5,8 +5,8 @@ its object a name in another namespace, a name that admission refuses, or an unr
 """
 
 import logging
-from functools import lru_cache
 
+from veil.base.caches import object_cache
 from veil.base.types import ObjectId
 from veil.errors import WireInvalid
 from veil.model.store.rows import DeletedRow, ObjectRow
@@ -30,7 +30,7 @@ def leaves_data_behind(row: ObjectRow) -> bool:
     return bool(envelope.steering.place(0))
 
 
-@lru_cache(maxsize=ENVELOPES_REMEMBERED)
+@object_cache(ENVELOPES_REMEMBERED)
 def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
     if not data:  # a channel settles with these, to reach an object's generation
         return None
@@ -53,7 +53,7 @@ def demand_in(row: ObjectRow | None) -> DemandEnvelope | None:
     return _demand(row.envelope) if row is not None else None
 
 
-@lru_cache(maxsize=ENVELOPES_REMEMBERED)
+@object_cache(ENVELOPES_REMEMBERED)
 def _demand(data: bytes) -> DemandEnvelope | None:
     try:
         return decode(data, DemandEnvelope)

@@ -1,8 +1,9 @@
 """Translates between the names that users write and those that the chain has (:mod:`veil.model.wire.aliases`)."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 
 from veil.base.bounded_dict import BoundedDict
+from veil.base.caches import ObjectCache
 from veil.base.types import NamespaceId, Obj, ObjectId, namespace_object_id, public_name
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.name_reuse import NamespaceLife
@@ -20,7 +21,8 @@ class NameBook:
         self._life = life
         self._keys: dict[NamespaceId, tuple[bytes, bytes, NameKey]] = {}
         self._learnt = BoundedDict[ObjectId, str](ENVELOPES_REMEMBERED)
-        self.opened = BoundedDict[tuple[ObjectId, str, bytes, NameKey], SealedName](ENVELOPES_REMEMBERED)
+        self._unused: set[ObjectId] = set()
+        self.opened = ObjectCache[tuple[ObjectId, str, bytes, NameKey], SealedName](ENVELOPES_REMEMBERED)
         """The names that this node has sealed or opened, by id, kind, digest and key. A write then reads none back."""
         self.revision = 0
         """Rises when the keys change."""
@@ -62,6 +64,14 @@ class NameBook:
 
     def learn(self, of: ObjectId, name: str) -> None:
         self._learnt[of] = name
+        self._unused.discard(of)
+
+    def forget_unused(self, used: Container[ObjectId]) -> None:
+        """Forgets the names that were not ``used`` at the last call either. A write learns its name before the chain has it."""
+        unused = {of for of in self._learnt if of not in used}
+        for of in unused & self._unused:
+            del self._learnt[of]
+        self._unused = unused - self._unused
 
     def name_of(self, envelope: Envelope) -> str:
         """Returns an object's name if this node has learnt it, and else what the chain calls it."""

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from veil import __version__
+from veil.base.caches import empty_object_caches
 from veil.base.types import Address, ClusterId, Digest, NamespaceId, ObjectId, PeerId, Term, namespace_of
 from veil.errors import DeadlineExceeded
 from veil.model.store.ahead import NAMESPACE, Ahead, Key
@@ -87,6 +88,9 @@ EMPTY_ACCUMULATOR = bytes(24)
 EVERY_NAMESPACE = NamespaceId(bytes(16))
 """The key of the default decision limit, for namespaces that have none of their own."""
 
+OUTDATED_ROWS_MIN = 256
+"""Caches are emptied once this many objects were changed or deleted, or as many as exist. So a change pays for one refill."""
+
 _TABLES_OF_TIME = {BLOCKS.name, TERMS.name, "finality"}
 """These tables change as time passes, without an event."""
 
@@ -114,6 +118,7 @@ class Projection:
         """The objects that are in effect: the chain's, overridden by those that are ahead of it."""
         self._object_subscribers: list[Callable[[Key], None]] = []
         self._revisions = Counter[str]()
+        self._outdated_rows = 0
         self.annexes: dict[bytes, Annex] = {}
         """The annexes that envelopes name, by digest, as far as :class:`.objects.reader.ChainReader` has fetched them."""
         self.names = NameBook(self.object, self.life)
@@ -323,12 +328,17 @@ class Projection:
         for kind, object_id in (*touched, *ahead):
             if (row := self.object(kind, object_id)) == self._by_kind[kind].get(object_id):
                 continue
+            self._outdated_rows += object_id in self._by_kind[kind]
             if row is None:
                 del self._by_kind[kind][object_id]
             else:
                 self._by_kind[kind][object_id] = row
             for callback in self._object_subscribers:
                 callback((kind, object_id))
+        if self._outdated_rows >= max(OUTDATED_ROWS_MIN, sum(map(len, self._by_kind.values()))):
+            self._outdated_rows = 0
+            empty_object_caches()
+            self.names.forget_unused({row.object_id for row in self.objects()} | {of for _, of in self.deleted()})
 
     def _owner_in(self, namespace: ObjectRow) -> Address:
         """Returns the owner of an object that the chain lacks: the namespace's owner, once that account has agreed.

@@ -5,13 +5,13 @@ ciphertexts under a fresh key: they say nothing about the content.
 """
 
 import hashlib
-from functools import lru_cache
 from math import isfinite
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta, field
 from msgspec.structs import replace
 
+from veil.base.caches import object_cache
 from veil.base.types import Figures, NamespaceId, ObjectId, namespace_of
 from veil.errors import LimitExceeded, WireInvalid
 from veil.model.released.envelope import EnvelopeV4
@@ -73,7 +73,7 @@ ObjectKind = Literal[
 """These kinds of objects have an envelope."""
 
 
-@lru_cache(maxsize=4096)
+@object_cache(4096)
 def object_id(namespace: str, name: str) -> ObjectId:
     """Returns 16 bytes of SHA-256 of the namespace, then 16 of the name (a Namespace itself has an empty name).
 
@@ -194,7 +194,7 @@ class SealedName(ExtensibleMessage, frozen=True, tag="veil/sealed-name.1"):
     labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
 
 
-@lru_cache(maxsize=ENVELOPES_REMEMBERED)
+@object_cache(ENVELOPES_REMEMBERED)
 def read_envelope(data: bytes) -> Envelope:
     """Returns the envelope in ``data``, of any form; placement asks for the same ones again and again. Raises WireInvalid."""
     return decode(data, Envelope)

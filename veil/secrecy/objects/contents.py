@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from veil.base.bounded_dict import BoundedDict
+from veil.base.caches import ObjectCache
 from veil.base.identity import Identity
 from veil.base.types import Digest, ObjectId, PeerId, Secret, namespace_of
 from veil.cluster.mesh.holders import get_from
@@ -43,10 +43,10 @@ class Contents:
         self._mesh = mesh
         self._identity = identity
         self._projection = projection
-        self._bodies = BoundedDict[Digest, Body](CACHE_MAX)
+        self._bodies = ObjectCache[Digest, Body](CACHE_MAX)
         self._names = projection.names.opened
-        self._parts = BoundedDict[_PartId, bytes](CACHE_MAX)
-        self._keys = BoundedDict[_PartId, Secret | None](CACHE_MAX)
+        self._parts = ObjectCache[_PartId, bytes](CACHE_MAX)
+        self._keys = ObjectCache[_PartId, Secret | None](CACHE_MAX)
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
         self.lendings = 0
         """How often :meth:`lend` changed what can be opened."""

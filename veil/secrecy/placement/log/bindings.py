@@ -23,8 +23,8 @@ the third has to hear both holders for that; otherwise both run until the append
 """
 
 from collections.abc import Collection
-from functools import lru_cache
 
+from veil.base.caches import object_cache
 from veil.base.types import ClusterId, ObjectId, PeerId, Shard, Term
 from veil.errors import SignatureInvalid
 from veil.model.store.organisations import is_among, organisations_for
@@ -125,7 +125,7 @@ def is_signed(local: Local, signed: Countersigned, *, sound: bool = False) -> bo
     )
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def _is_sound(signed: Countersigned, cluster: ClusterId) -> bool:
     """True if two different nodes signed, both signatures hold, and the proof leads from the leaf to the signed root."""
     statement = Countersignature(shard=signed.shard, term=signed.term, after=signed.after, root=signed.root)

@@ -1,7 +1,6 @@
 """Reads leaves of the log: the replica that one is about, its proof, and whether this node's view of the log has it."""
 
-from functools import lru_cache
-
+from veil.base.caches import object_cache
 from veil.base.types import Digest, Generation, ObjectId, ReplicaKey, Shard
 from veil.model.wire.codec import decode
 from veil.model.wire.merkle import is_in, leaf_hash, proof_of, root_of
@@ -17,7 +16,7 @@ def key_of(message: Leaf | PendingReason) -> ReplicaKey:
     return ReplicaKey(ObjectId(message.object_id), Generation(message.generation), message.replica)
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def leaf_of(encoded: bytes) -> Leaf:
     """Returns the leaf of a binding, read once: a reservation is looked at with every tick."""
     return decode(encoded, Leaf)
@@ -29,13 +28,13 @@ def make_bound(shard: Shard, sequence: int, leaves: list[Leaf], index: int) -> B
     return Bound(leaf=leaves[index], shard=shard, sequence=sequence, root=root_of(hashes), proof=proof_of(hashes, index))
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def hash_of(leaf: Leaf) -> Digest:
     """Returns :func:`veil.model.wire.merkle.leaf_hash`, and remembers it: a binding's leaf comes with each of its renewals."""
     return leaf_hash(leaf)
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def proves(bound: Bound) -> bool:
     """True if the proof leads from the leaf to the root. Says nothing about the log."""
     return is_in(hash_of(bound.leaf), bound.proof, bound.root)

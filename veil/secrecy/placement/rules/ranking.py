@@ -13,9 +13,9 @@ count.
 
 import hashlib
 from collections.abc import Callable
-from functools import lru_cache
 
 from veil.base.bounded_dict import BoundedDict
+from veil.base.caches import object_cache
 from veil.base.types import SHARDS, ClusterId, ObjectId, PeerId, Shard, Term
 from veil.model.store.rows import LogRow
 from veil.secrecy.placement.ports import ClusterView
@@ -27,13 +27,13 @@ REMEMBERED = 4096
 """How many hashes and orders are remembered: they are asked for at every tick."""
 
 
-@lru_cache(maxsize=REMEMBERED)
+@object_cache(REMEMBERED)
 def shard_of(object_id: ObjectId) -> Shard:
     """Returns the shard whose log an object's replicas are in."""
     return Shard(int.from_bytes(hashlib.sha256(b"veil/shard.1" + object_id).digest()[:8], "big") % SHARDS)
 
 
-@lru_cache(maxsize=REMEMBERED)
+@object_cache(REMEMBERED)
 def order(shard: Shard, term: Term, members: tuple[PeerId, ...], seed: bytes) -> tuple[PeerId, ...]:
     """Returns all members, highest weight first."""
     prefix = b"veil/rank.1" + term.to_bytes(8, "big") + shard.to_bytes(1, "big") + hashlib.sha256(seed).digest()

@@ -1,7 +1,6 @@
 """A holder collects the committee's signatures under its leaves. It keeps them with each binding, and shows them to all roles."""
 
-from functools import lru_cache
-
+from veil.base.caches import object_cache
 from veil.base.types import PeerId
 from veil.model.store.journal import Binding
 from veil.model.wire.codec import decode, encode
@@ -17,7 +16,7 @@ def claim_of(binding: Binding) -> ReplicaClaim:
     return _read(binding.bound, binding.endorsements)
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def _read(bound: bytes, endorsements: bytes) -> ReplicaClaim:
     return ReplicaClaim(read_bound(bound), decode(endorsements, Endorsements) if endorsements else UNENDORSED)
 

@@ -11,10 +11,10 @@ it changed. Renewals are faster for some seconds after a binding, while a user w
 import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from functools import lru_cache
 
 from msgspec.structs import replace
 
+from veil.base.caches import object_cache
 from veil.base.types import PeerId, ReplicaKey, Shard, rfc3339
 from veil.model.store.journal import Binding
 from veil.model.wire.peers.status import StatusDetails, StatusRecord
@@ -30,7 +30,7 @@ from veil.secrecy.placement.winner.endorsements import claim_of
 from veil.secrecy.placement.winner.outlines import outline_of
 
 
-@lru_cache(maxsize=PROOFS_REMEMBERED)
+@object_cache(PROOFS_REMEMBERED)
 def bound_of(encoded: bytes) -> AnyBound:
     """Returns the proof of a binding, read once: it is needed for each renewal."""
     return read_bound(encoded)
