@@ -9,6 +9,7 @@ from itertools import islice
 
 from msgspec import msgpack
 
+from veil.base.caches import add_object_cache
 from veil.base.types import ClusterId, ObjectId, PeerId
 from veil.errors import SignatureInvalid
 from veil.model.store.envelopes import envelope_of
@@ -31,6 +32,7 @@ SIGNATURES_REMEMBERED = 200_000
 
 _right_signatures: set[bytes] = set()
 """Their digests. An arbitrary one makes room: claims come in a circle, so the oldest is the one that is needed next."""
+add_object_cache(_right_signatures.clear)
 
 
 @dataclass(frozen=True, slots=True)
