@@ -4,15 +4,17 @@ An epoch is retired for good, and its evaluators end within a minute (:mod:`veil
 longer, counted from when this process first saw it retired: a chain that takes the retirement back has done so by then, and
 nobody but the members has the keys. The KeyEpoch itself is small, and stays for `veil key show`.
 
-The share goes with the keys: a disk that is read later then opens nothing of that epoch.
+The share goes with the keys: a disk that is read later then opens nothing of that epoch. The journal forgets the epoch's rounds
+once their transcripts have gone too: a round that took a forgotten one's name would replace its transcript.
 """
 
 import logging
+from collections.abc import Callable
 
 from veil.base.types import Clock, Digest
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import DigestMismatch, NotFound, WireInvalid
-from veil.model.store.journal.shares import StoredShares
+from veil.model.store.journal import Journal
 from veil.model.store.projection import Projection
 from veil.model.wire.dealers import decode_epoch
 from veil.secrecy.ceremony.publication import blobs_of
@@ -25,9 +27,14 @@ KEPT_S = 3600.0
 class RetiredEpochs:
     """Removes the keys of retired epochs. :meth:`sync` is level-triggered, and asked every few minutes."""
 
-    def __init__(self, blobs: BlobStore, shares: StoredShares, projection: Projection, clock: Clock) -> None:
+    def __init__(
+        self, blobs: BlobStore, journal: Journal, projection: Projection, clock: Clock, *, retention_s: Callable[[], float]
+    ) -> None:
+        """``retention_s`` returns for how long transcripts are kept."""
         self._blobs = blobs
-        self._shares = shares
+        self._shares = journal.shares
+        self._rounds = journal.rounds
+        self._retention_s = retention_s
         self._projection = projection
         self._clock = clock
         self._since_s: dict[Digest, float] = {}
@@ -44,6 +51,8 @@ class RetiredEpochs:
         for epoch in {row.epoch for row in retired}.intersection(self._shares.epochs()):
             self._shares.remove(epoch)
             log.info("removed this node's share of epoch %d, which is retired", epoch)
+        for row in retired:
+            self._rounds.close_epoch(row.epoch, quiet_since_s=int(self._clock.now_s() - self._retention_s()))
         used = [self._blobs_of(row.digest) for row in rows if row.active]
         if None in used:
             return

@@ -63,7 +63,9 @@ def make_key_epochs(local: LocalResources, state: ClusterState, forward: Forward
         claims=claims,
         gate=gate,
         epochs=epochs,
-        retired=RetiredEpochs(blobs, journal.shares, projection, local.clock),
+        retired=RetiredEpochs(
+            blobs, journal, projection, local.clock, retention_s=lambda: state.view.policy().transcript_retention_s
+        ),
         spent_keys=SpentSealingKeys(
             SealingKeys(settings.directory),
             peer=local.identity.peer_id,

@@ -8,9 +8,10 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.node.world import World
-from veil.base.types import Digest, Epoch, Secret
+from veil.base.types import Digest, Epoch, ObjectId, PeerId, RoundId, Secret
 from veil.cluster.mesh.blobs import BlobStore
 from veil.model.store.journal import Journal
+from veil.model.store.journal.rounds import SpentRound
 from veil.model.store.rows import EpochRow
 from veil.model.wire.codec import encode
 from veil.model.wire.nodes import KeyEpoch
@@ -20,6 +21,7 @@ pytestmark = pytest.mark.looptime
 
 
 SHARE = Secret(b"a member's share of the secret key")
+RETENTION_S = 86_400
 
 
 class Disk:
@@ -30,7 +32,7 @@ class Disk:
         self.blobs = BlobStore(directory)
         self.encoding = self.blobs.put(b"encoding")
         self.journal = Journal(directory / "journal.db", DISK_KEY)
-        self.retired = RetiredEpochs(self.blobs, self.journal.shares, world.projection, LoopClock())
+        self.retired = RetiredEpochs(self.blobs, self.journal, world.projection, LoopClock(), retention_s=lambda: RETENTION_S)
         self.rows: dict[int, EpochRow] = {}
 
     def epoch(self, number: int) -> list[Digest]:
@@ -60,6 +62,26 @@ class Disk:
     def say(self, number: int, *, active: bool) -> None:
         row = EpochRow(epoch=Epoch(number), digest=self.rows[number].digest, active=active)
         self.world.write(lambda writer: writer.put_epoch(row))
+
+    def spend(self, epoch: int, name: bytes) -> bool:
+        spent = SpentRound(
+            epoch=Epoch(epoch),
+            round=RoundId(name),
+            owner="",
+            object_id=ObjectId(bytes(32)),
+            replicas=(0,),
+            circuit="",
+            quorum=(1, 2),
+            evaluation=b"",
+            at_s=int(LoopClock().now_s()),
+            telemetry={PeerId(b"candidate"): Digest(b"telemetry " + name)},
+            pads={PeerId(b"candidate"): Digest(b"pad " + name)},
+        )
+        return self.journal.rounds.spend(spent)
+
+    def remembers(self, name: bytes) -> set[bool]:
+        rounds = self.journal.rounds
+        return {rounds.is_spent(RoundId(name)), *(bool(rounds.used_by(Digest(kind + name))) for kind in (b"telemetry ", b"pad "))}
 
     def has(self, digests: list[Digest]) -> set[bool]:
         return {self.blobs.has(digest) for digest in digests}
@@ -98,6 +120,23 @@ async def test_the_share_of_the_secret_key_goes_with_them(disk: Disk, tmp_path: 
     disk.journal.shares.remove(Epoch(2))
     on_disk = b"".join(file.read_bytes() for file in tmp_path.glob("journal.db*"))
     assert SHARE.reveal() not in on_disk, "nor is it left in what the file has free"
+
+
+async def test_its_rounds_go_after_their_transcripts_and_it_never_decrypts_again(disk: Disk) -> None:
+    for epoch, name in ((1, b"old"), (2, b"new")):
+        disk.epoch(epoch)
+        assert disk.spend(epoch, name)
+    disk.say(1, active=False)
+    await disk.retired.sync()
+    await asyncio.sleep(RETENTION_S - 1)
+    await disk.retired.sync()
+    assert disk.remembers(b"old") == {True}
+    await asyncio.sleep(3)
+    await disk.retired.sync()
+    assert (disk.remembers(b"old"), disk.remembers(b"new")) == ({False}, {True})
+    disk.say(1, active=True)
+    await disk.retired.sync()
+    assert [disk.spend(1, b"old"), disk.spend(1, b"other"), disk.spend(2, b"other")] == [False, False, True]
 
 
 async def test_nothing_goes_while_the_epoch_that_counts_is_not_here(disk: Disk) -> None:

@@ -1,7 +1,7 @@
 """Records this node's partial decryptions, so that it decrypts each round at most once, for one purpose.
 
-Nothing is ever removed: the count is what bounds how much repeated decisions can leak, and a round that was forgotten could be
-used again.
+An epoch's rounds stay for as long as this node could decrypt under its key: their count bounds how much repeated decisions can
+leak, and a round that was forgotten could be used again.
 """
 
 import sqlite3
@@ -12,6 +12,9 @@ import msgspec
 
 from veil.base.types import Digest, Epoch, NamespaceId, ObjectId, PeerId, RoundId, namespace_of
 from veil.model.store.database import transaction
+
+CLOSED = "closed-epoch-"
+"""The counter of this name and an epoch's number is set when the epoch's rounds are forgotten."""
 
 
 def is_one_more(before: Sequence[int], quorum: Sequence[int]) -> bool:
@@ -61,6 +64,8 @@ class Rounds:
         replicas = msgspec.msgpack.encode(tuple(spent.replicas))
         purpose = (spent.epoch, spent.owner, spent.object_id, replicas, spent.circuit, spent.evaluation)
         with transaction(self._database) as database:
+            if database.execute("SELECT 1 FROM counters WHERE name=?", (f"{CLOSED}{spent.epoch}",)).fetchone():
+                return False
             row = database.execute(
                 "SELECT epoch, owner, object_id, replicas, circuit, evaluation, members, asked FROM rounds WHERE round=?",
                 (spent.round,),
@@ -100,6 +105,19 @@ class Rounds:
             database.execute("UPDATE rounds SET members=?, asked=2 WHERE round=?", (members, spent.round))
             self.spent_since_start += 1
             return True
+
+    def close_epoch(self, epoch: Epoch, *, quiet_since_s: int) -> None:
+        """Forgets an epoch's rounds, unless one was spent at ``quiet_since_s`` or later.
+
+        :meth:`spend` then refuses the whole epoch for good, even if the chain takes its retirement back.
+        """
+        if not self.count(epoch) or self.count_since(epoch, quiet_since_s):
+            return
+        with transaction(self._database) as database:
+            database.execute("INSERT OR REPLACE INTO counters VALUES (?, 1)", (f"{CLOSED}{epoch}",))
+            database.execute("DELETE FROM telemetry WHERE round IN (SELECT round FROM rounds WHERE epoch=?)", (epoch,))
+            for table in ("rounds", "decisions", "namespace_rounds"):
+                database.execute(f"DELETE FROM {table} WHERE epoch=?", (epoch,))  # noqa: S608
 
     def is_spent(self, round: RoundId) -> bool:
         """True if anything was released for ``round``."""
