@@ -237,8 +237,8 @@ class ChainWriter:
 
     # a whole object
 
-    async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
-        """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
+    async def apply(self, wanted: Admitted, live: Obj | None, on_sending: Callable[[], object] = lambda: None) -> Obj:
+        """Anchors an object, see :class:`veil.api.ports.ObjectWriter`. ``on_sending`` can start writes for the same block.
 
         Raises FheUnavailable when an older cluster has no epoch to seal for, MeshUnavailable when no other member can
         keep a copy (nothing is sent then), DeadlineExceeded while it is not known whether the chain accepts it, NotSeenYet when
@@ -272,6 +272,7 @@ class ChainWriter:
             if registry_change is not None and current.envelope is not None:
                 with before_sending(subject):
                     await self._namespaces.revoke(registry_change, current.envelope)
+            on_sending()
             with while_sending(subject):
                 generation, has_demand = await self._anchor(parts, expected, data, write.sealed, finalizers)
             self._announcing.announce_block(parts.object_id)
