@@ -65,10 +65,7 @@ def run_of(workload: Obj) -> Run:
 
 def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> Step:
     """Returns the next step. What was due up to ``since_s`` has been handled already, or is skipped."""
-    expired = [
-        *_without_newest(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
-        *_without_newest(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
-    ]
+    expired = beyond_history(spec, runs)
     last_s = max([since_s, *(run.due_s for run in runs)])
     due_s = None if spec.get("suspend") else CronSchedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
     if due_s is None or now_s - due_s > spec.get("startingDeadlineSeconds", float("inf")):
@@ -78,6 +75,14 @@ def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> S
     if active and policy == "Forbid":
         return Step(remove=tuple(expired))
     return Step(remove=(*expired, *(active if policy == "Replace" else ())), begin_s=due_s)
+
+
+def beyond_history(spec: Obj, runs: Collection[Run]) -> list[Run]:
+    """Returns the finished runs that the history limits have no room for."""
+    return [
+        *_without_newest(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
+        *_without_newest(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
+    ]
 
 
 def _without_newest(kept: int, runs: list[Run]) -> list[Run]:

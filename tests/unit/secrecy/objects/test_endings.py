@@ -1,5 +1,6 @@
 """What can change of a workload while it runs on, and how the chain gets to know that work has ended."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 from unittest.mock import AsyncMock
@@ -11,7 +12,7 @@ from tests.doubles.clocks import HandClock
 from tests.unit.secrecy.objects.world import HELLO, cluster, envelope_of, valid
 from veil.base.types import Obj
 from veil.model.manifest.ending import ended
-from veil.model.rollout.instance import desired_of
+from veil.model.rollout.instance import desired_of, new_instance
 from veil.model.rollout.runs import LABEL_CRONJOB
 from veil.model.rollout.trial_limits import TRIAL_LIFE_MAX_S, TRIAL_WAIT_MAX_S
 from veil.model.wire.objects import KINDS
@@ -123,6 +124,48 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
     assert deleted == [], "only the store lacks it"
     await endings.sync()
     assert deleted == [name], "the other one only has its label"
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize(
+    ("phase", "spec", "expected"),
+    [
+        ("Succeeded", {}, ["backup-1"]),
+        ("Succeeded", {"successfulJobsHistoryLimit": 4}, []),
+        ("Succeeded", {"successfulJobsHistoryLimit": 0}, ["backup-1", "backup-2", "backup-3"]),
+        ("Running", {}, []),
+    ],
+)
+async def test_the_oldest_run_is_deleted_while_a_success_is_recorded(
+    world: Any, phase: str, spec: Obj, expected: list[str]
+) -> None:
+    store = world.first.store
+    deleted: list[str] = []
+    deleted_while_recording: list[str] = []
+
+    async def delete(run: Obj) -> bool:
+        deleted.append(run["metadata"]["name"])
+        return True
+
+    async def apply(wanted: Any, live: Obj | None, on_sending: Any) -> Obj:
+        await asyncio.sleep(0.001)
+        assert deleted == [], "the record's contents are still being copied"
+        on_sending()
+        await asyncio.sleep(0.001)
+        deleted_while_recording.extend(deleted)
+        return {}
+
+    job = await world.first.writer.apply(valid(a_job()), None)
+    complete = {"conditions": [{"type": "Complete", "status": "True"}]}
+    for name in ("other-0", "backup-1", "backup-2", "backup-3", "backup-4"):
+        run = job | ({} if name == "backup-4" else {"status": complete})
+        run["metadata"] = {"name": name, "namespace": "default", "generation": 1, "labels": {LABEL_CRONJOB: name[:-2]}}
+        stored = store.put(run)
+    store.put(new_instance(stored, desired_of(stored).generation, 0) | {"status": {"phase": phase}})
+    for cronjob in ("other", "backup"):
+        store.put({"kind": "CronJob", "metadata": {"name": cronjob, "namespace": "default"}, "spec": {"workload": {}} | spec})
+    await Endings(store, HandClock(), acts=lambda of: True, is_cronjob_gone=AsyncMock(), apply=apply, delete=delete).sync()
+    assert deleted_while_recording == deleted == expected
 
 
 async def test_a_workload_whose_labels_leave_no_room_stays_as_it_is(world: Any) -> None:
