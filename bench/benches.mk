@@ -40,6 +40,9 @@ bench-members-chain: setup $(GETH) $(COMETBFT) ## four validators: time to a fin
 bench-idle-year: setup $(GETH) $(COMETBFT) ## the members' chain: disk and time to catch up, extrapolated to an idle year (ten minutes)
 	@$(BIN)/python -m bench.chain.idle_year
 
+bench-year: setup $(GETH) $(COMETBFT) ## a CronJob of every minute, extrapolated to a year: heap, chain, time to join (nine minutes; OPTIONS=; root)
+	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.year $(OPTIONS)
+
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
 	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard
 

@@ -277,6 +277,20 @@ class MadeUpCluster:
 
         return change
 
+    def deletion(self) -> Change:
+        """Returns what deletes the workloads that have replicas. Their nodes report no more of them."""
+        workloads = {ObjectId(bound.leaf.object_id) for bound in self.bounds}
+        self.bounds = []
+        for other in self._others.values():
+            other.renewals.clear()
+
+        def change(writer: Writer) -> None:
+            for workload in sorted(workloads):
+                writer.delete_object(KINDS["Workload"], workload)
+                writer.delete_object(KINDS["Demand"], demand_id(workload, EPOCH))
+
+        return change
+
     def _anchor(self, envelope: Envelope) -> Change:
         data = encode(envelope)
         return lambda writer: writer.put_object(self._row(KINDS[envelope.kind], envelope.object_id, data))

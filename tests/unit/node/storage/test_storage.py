@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from bench.made_up import in_virtual_time, made_up_cluster
+from bench.year.churn import heap_of, run_batch
 from tests.unit.secrecy.objects.sweeping import TEN_MINUTES_S, BlobFolder
 from veil.cli.node_backup.contents import TABLE
 from veil.cluster.channel import journal as channel_journal
@@ -21,6 +22,7 @@ from veil.model.wire.objects import KINDS, Body, Envelope
 from veil.secrecy.objects.sweep import UNCLAIMED_S
 
 PAGE = (Path(__file__).parents[4] / "docs/internals/storage.md").read_text()
+DAY_S = 86_400
 TABLES = "SELECT name FROM sqlite_master WHERE type = 'table'"
 
 
@@ -94,3 +96,39 @@ def test_a_churn_of_every_kind_leaves_only_what_the_page_allows(tmp_path):
             assert set(blobs) == named
 
     in_virtual_time(run())
+
+
+SMALL_LIMITS = {
+    "veil.model.store.projection.OUTDATED_ROWS_MIN": 16,
+    "veil.model.store.objects.WATCH_WINDOW_MIN_EVENTS": 1,
+    "veil.secrecy.objects.reader.PLACEMENTS_SHOWN": 1,
+    "veil.secrecy.placement.log.tails.ROWS_KEPT": 1,
+    "veil.features.usage.orders.LINGER_S": 0,
+}
+"""The first churn reaches these."""
+
+NOISE_BYTES = 8000
+"""That is 14 bytes for each run of the longer churn: less than any entry takes."""
+
+
+@pytest.mark.long(in_ci=True)
+def test_ten_times_the_runs_leave_the_same_memory_and_only_the_log_grows(tmp_path, monkeypatch):
+    for name, limit in SMALL_LIMITS.items():
+        monkeypatch.setattr(name, limit)
+
+    async def after_churn(cluster, batches):
+        for number in batches:
+            await run_batch(cluster, number, runs=8)
+        for number in (1000, 1001):  # what has expired goes with the next change
+            cluster.parts.local.clock.start_s += DAY_S
+            await run_batch(cluster, number + batches[0], runs=8)
+            await asyncio.sleep(120)
+        return heap_of(cluster), sizes(tmp_path)
+
+    async def run():
+        async with made_up_cluster(tmp_path, 3) as cluster:
+            return await after_churn(cluster, range(8)), await after_churn(cluster, range(8, 80))
+
+    (heap, rows), (later_heap, later_rows) = in_virtual_time(run())
+    assert {name: size for name, size in (later_heap - heap).items() if size > NOISE_BYTES} == {}
+    assert set(later_rows - rows) <= {"store.db:log", "store.db:undo", "store.db:blocks", "journal.db:usage_peaks"}
