@@ -24,6 +24,7 @@ from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.events.pace import PollPace
 from veil.cluster.chain.images import image_list_digest
 from veil.cluster.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, ObjectApplied
+from veil.cluster.chain.transactions import sender
 from veil.errors import NotFound
 from veil.model.wire.objects import object_id
 
@@ -127,6 +128,18 @@ async def test_a_block_that_the_endpoint_announces_is_read_without_polling(
                 lambda count=count: sum(isinstance(event, ObjectApplied) for event in events_in(items)) == count, timeout_s=20
             )
     assert not chain._pace._is_told, "the subscription ends with the reader"
+
+
+async def test_a_receipt_is_read_when_the_endpoint_announces_a_block(deployed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    chain = await deployed.client()
+    monkeypatch.setattr(sender, "POLL_FIRST_S", 3600.0)
+    async with reading(chain):
+        await until(lambda: chain._pace._is_told, timeout_s=20)
+        writing = asyncio.create_task(chain.apply_object(1, object_id("one", ""), Generation(0), b"space"))
+        await until(lambda: chain.sender.is_waiting or writing.done(), timeout_s=20)
+        await deployed.rpc.find(object, "anvil_mine", "0x1")
+        await until(writing.done, timeout_s=20)
+    assert writing.result() == 1
 
 
 def events_in(items: list[Any]) -> list[Any]:

@@ -69,6 +69,7 @@ class RegistryChain(OrganisationsClient):
         self._sender = Sender(self.endpoints, signer, clock=clock)
         self._applying = Applying(ask=self._ask, send=self._apply)
         self._pace = PollPace(intervals.poll_s, intervals.idle_s, far=not self.endpoints.are_local, clock=clock)
+        self._sender.pause = self._pace.until_announced
         self._informer = Informer(
             self.endpoints, registry, deploy_block=deploy_block, pace=self._pace, levels=levels, unproven=unproven
         )

@@ -91,6 +91,7 @@ class PollPace:
         """How long the pause between polls is for a chain whose blocks are not waited for."""
         self._clock = clock or SystemClock()
         self._said = asyncio.Event()
+        self._new_block = asyncio.Event()
         self._expecting_until_s = float("-inf")
         self._newest: tuple[int, int] | None = None
         self._gaps_s: deque[float] = deque(maxlen=GAPS_KEPT)
@@ -133,9 +134,17 @@ class PollPace:
 
     def announce(self, number: int) -> None:
         """Polls at once for block ``number``, unless the last poll has seen it."""
+        self._new_block.set()
+        self._new_block.clear()
         if self._newest is None or number != self._newest[0]:
             self._announced = number
             self._said.set()
+
+    async def until_announced(self, at_most_s: float) -> None:
+        """Returns when the endpoint announces its next block, or after ``at_most_s``."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(at_most_s):
+                await self._new_block.wait()
 
     @property
     def _is_told(self) -> bool:

@@ -89,6 +89,8 @@ class Sender:
         self._closed = False
         self.ask_standstill: Callable[[], Awaitable[Standstill | None]] = _no_standstill
         """While this returns a standstill, no transaction is sent, and no caller waits for one that was sent."""
+        self.pause: Callable[[float], Awaitable[None]] = asyncio.sleep
+        """Waits between two polls for a receipt. It may return early when there is a new block."""
 
     @property
     def is_waiting(self) -> bool:
@@ -215,7 +217,7 @@ class Sender:
         checked_s = sent_s
         asked_s = sent_s
         while True:
-            await asyncio.sleep(pause)
+            await self.pause(pause)
             pause = min(pause * POLL_GROWTH, POLL_LAST_S)
             deadline = max(sent_s, self._landed_s) + self._deadline_s
             now = self._clock.monotonic_s()
