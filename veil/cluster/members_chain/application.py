@@ -140,8 +140,8 @@ class ChainApplication:
     async def propose(self, waiting: Sequence[bytes]) -> list[bytes]:
         if self._decided < self._genesis.start.number:
             return await self._repeat_old_blocks()
-        if next_time_s(self.head, self._clock.now_s()) > self._clock.now_s() + LEAD_S:
-            await asyncio.sleep(self._applied_s + self._pace.busy_s - self._clock.monotonic_s())
+        if (early_s := next_time_s(self.head, self._clock.now_s()) - self._clock.now_s() - LEAD_S) > 0:
+            await asyncio.sleep(min(early_s, self._applied_s + self._pace.busy_s - self._clock.monotonic_s()))
         time_s = next_time_s(self.head, self._clock.now_s())
         block = await self._geth.build(self.head, time_s, await self._grants(time_s))
         self._proposed = block.block_hash

@@ -126,7 +126,18 @@ async def test_a_few_blocks_follow_at_once_and_many_do_not_outrun_the_clock(tmp_
         await decide(app)
         decided_s.append(clock.monotonic_s())
         assert app.head.time_s <= clock.now_s() + LEAD_S
-    assert decided_s[:5] == [0, 0, 0, 1, 2]
+    assert decided_s[: LEAD_S + 3] == [0] * (LEAD_S + 1) + [1, 2]
+
+
+@pytest.mark.looptime
+async def test_a_proposer_waits_only_until_its_block_is_within_the_lead(tmp_path: Path) -> None:
+    clock = LoopClock()
+    app = await started(tmp_path, FakeGeth(), clock=clock)
+    for _ in range(LEAD_S + 1):
+        await decide(app)
+    clock.start_s += 0.75
+    await decide(app)
+    assert clock.monotonic_s() == 0.25
 
 
 @pytest.mark.looptime
@@ -134,7 +145,7 @@ async def test_a_proposer_whose_clock_is_behind_waits_no_longer_than_one_pause(t
     clock = LoopClock()
     app = await started(tmp_path, FakeGeth(), clock=clock)
     await decide(app)
-    clock.start_s -= AHEAD_MAX_S / 2
+    clock.start_s -= AHEAD_MAX_S
     await decide(app)
     assert clock.monotonic_s() == BlockPace().busy_s
 

@@ -4,6 +4,7 @@ import json
 import os
 import shlex
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.founding import make_genesis, prepare
 from veil.cluster.members_chain.programs import install
 from veil.cluster.members_chain.programs.comet_log import drop_old_files, drop_torn_record
+from veil.cluster.members_chain.programs.comet_setup import BlockPace, configure
 from veil.cluster.members_chain.programs.user import lay_out, programs_user
 from veil.cluster.members_chain.rules.genesis import Genesis
 from veil.errors import ConfigInvalid, Conflict, DigestMismatch, WireInvalid
@@ -60,6 +62,16 @@ def test_a_link_in_the_programs_folder_leads_the_service_to_no_file_of_root(tmp_
     with pytest.raises(PermissionError), user.acting_on(folder / "link") as path:
         path.write_bytes(b"")
     assert (key.read_bytes(), key.stat().st_uid) == (b"secret", 0)
+
+
+@pytest.mark.parametrize(("peers", "pause"), [(0, "10ms"), (2, "10ms"), (6, "30ms"), (40, "100ms")])
+def test_each_start_sets_the_pause_of_gossip_by_the_known_peers(tmp_path: Path, peers: int, pause: str) -> None:
+    files = ChainFiles(tmp_path)
+    genesis = make_genesis(tmp_path, "ours", REGISTRY, [])
+    prepare(tmp_path, genesis, "a.example", [(bytes([number]), "b.example") for number in range(peers)])
+    replace_file(settings := files.consensus(genesis) / "config" / "config.toml", b"# of an earlier release")
+    configure(files, genesis, BlockPace(), programs_user(), port=1, signs=True)
+    assert tomllib.loads(settings.read_text())["consensus"]["peer_gossip_sleep_duration"] == pause
 
 
 def test_the_newest_files_of_the_write_ahead_log_stay(tmp_path: Path) -> None:

@@ -19,6 +19,14 @@ from veil.cluster.members_chain.rules.power import powers_of
 
 EVIDENCE_MAX_BYTES = 1 << 20
 
+GOSSIP_PEER_MS = 5
+GOSSIP_LEAST_MS = 10
+GOSSIP_MOST_MS = 100
+"""CometBFT polls for what each peer lacks, also at rest, and a block waits for three such polls.
+
+The pause between them grows with the peers, so that they cost the same up to CometBFT's own default.
+"""
+
 
 @dataclass(frozen=True)
 class BlockPace:
@@ -70,6 +78,7 @@ def node_key(files: ChainFiles, *, is_own: bool = True) -> bytes:
 
 def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace, port: int) -> dict[str, Any]:
     address = files.read_address()
+    gossip_ms = min(max(GOSSIP_LEAST_MS, GOSSIP_PEER_MS * len(files.read_peers())), GOSSIP_MOST_MS)
     return {
         "moniker": comet_id(files.validator().peer_id),
         "proxy_app": f"unix://{files.abci_socket.name}",
@@ -85,10 +94,11 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace, port: int) -
         "p2p.addr_book_strict": False,
         "p2p.allow_duplicate_ip": True,
         "p2p.max_num_inbound_peers": 200,
-        "p2p.flush_throttle_timeout": "10ms",
+        "p2p.flush_throttle_timeout": "1ms",
         "mempool.cache_size": 0,  # geth knows what it has seen
         "mempool.max_tx_bytes": 128 << 10,
         "mempool.max_txs_bytes": 32 << 20,
+        "consensus.peer_gossip_sleep_duration": f"{gossip_ms}ms",
         "consensus.timeout_commit": f"{pace.busy_s}s",
         "consensus.skip_timeout_commit": True,  # once no vote is missing; the proposer keeps the pace then
         "consensus.create_empty_blocks_interval": f"{pace.idle_s}s",

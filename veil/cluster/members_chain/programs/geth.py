@@ -18,7 +18,7 @@ from veil.errors import ChainUnavailable
 ANSWER_DEADLINE_S = 120.0
 ANSWER_MAX_BYTES = 1 << 30
 
-BUILD_WAITS_S = (0.03, 0.2, 1.0)
+BUILD_WAITS_S = (0.01, 0.03, 0.2, 1.0)
 """How long each try waits for geth to fill a block. geth does not say when it is done, and returns an empty block before."""
 
 

@@ -25,8 +25,12 @@ BURNT = bytes(20)
 AHEAD_MAX_S = 30
 """How far a block may be ahead of a validator's clock. Nodes complain from 120 s on."""
 
-LEAD_S = 2
-"""How far blocks that follow each other without a pause may get ahead of the proposer's clock. A placement takes two or three."""
+LEAD_S = 10
+"""How far blocks that follow each other without a pause may get ahead of the proposer's clock.
+
+It costs no vote, because validators of every release accept a block one second after its parent. It stays well below AHEAD_MAX_S,
+from which they warn of the proposer's clock.
+"""
 
 IDLE_S = 1800
 """The longest pause between blocks. Every member stores each block, and every new member executes it."""
