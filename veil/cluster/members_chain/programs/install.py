@@ -26,7 +26,7 @@ class GoModule(NamedTuple):
 
 PINNED = {
     "geth": GoModule("github.com/ethereum/go-ethereum", "v1.17.10", "h1:b3WO+xux3pItpm13kqT5Xddv01zOxBFZxQgk/Ate4/M="),
-    "cometbft": GoModule("github.com/cometbft/cometbft", "v0.38.27", "h1:8HZKn/budpvTemBcSEMSA37yTdGA0O1hCT1v2rJg7CA="),
+    "cometbft": GoModule("github.com/cometbft/cometbft", "v0.40.1", "h1:mYA1p9Ud0nkh3cMdC9z+ruiGkpEB+dSjIZ/jegMnsz4="),
 }
 
 BUILD_FLAGS = ("-pgo=off", "-gcflags=all=-l -dwarf=false", "-ldflags=-s -w")
