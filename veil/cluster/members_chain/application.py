@@ -89,6 +89,8 @@ class ChainApplication:
         """The hash of the last block that this machine has proposed."""
         self.peer_ahead_s = 0
         """How far the last proposal of another validator was ahead of this machine's clock; 0 within AHEAD_MAX_S."""
+        self.offered_s = clock.monotonic_s()
+        """When the mempool was last offered anything, on the monotonic clock."""
 
     @property
     def membership(self) -> ChainMembership:
@@ -126,6 +128,7 @@ class ChainApplication:
         return self._history.opening_heights() + self._decided - self._genesis.start.number, self._hash()
 
     async def holds(self, transaction: bytes, *, again: bool) -> bool:
+        self.offered_s = self._clock.monotonic_s()
         if transaction.startswith(BLOCK_REQUEST):  # its sender may be a block ahead
             return transaction in (block_request(self.head.number), block_request(self.head.number + 1))
         if transaction.startswith(_REMOVAL):

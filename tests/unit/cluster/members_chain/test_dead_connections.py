@@ -16,6 +16,6 @@ async def test_a_connection_that_outlasts_its_ping_restarts_cometbft(tmp_path: P
     loop = asyncio.get_running_loop()
     began_s = loop.time()
     comet = Mock(peers=AsyncMock(side_effect=lambda: [CometPeer("moved", "", "", loop.time() - began_s)]))
-    watch = BlockWatch(tmp_path / "verdict", b"own", Mock(), comet, Mock(), SystemClock())
+    watch = BlockWatch(tmp_path / "verdict", b"own", Mock(offered_s=0), comet, Mock(), SystemClock())
     await asyncio.wait_for(watch.until_a_connection_blocks(), 2 * STUCK_S)
     assert loop.time() - began_s > STUCK_S

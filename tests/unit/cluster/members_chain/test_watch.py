@@ -1,5 +1,6 @@
 """The service calls the chain stopped only when a wanted block stays away, and sees a full disk coming."""
 
+import asyncio
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -7,6 +8,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from veil.base.concurrency.task_set import cancel_and_wait
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.programs.comet import PRECOMMIT, PREVOTE, CometPeer, VotingState, VotingStep
 from veil.cluster.members_chain.programs.comet_setup import comet_id
@@ -14,10 +16,11 @@ from veil.cluster.members_chain.registry import ValidatorSeat
 from veil.cluster.members_chain.rules.allowance import FULL_GWEI, AccountState
 from veil.cluster.members_chain.status import willing_voters
 from veil.cluster.members_chain.validator import is_majority
-from veil.cluster.members_chain.watch.blocks import PROVING_BLOCKS, BlockWatch
+from veil.cluster.members_chain.watch import blocks
+from veil.cluster.members_chain.watch.blocks import LOOK_S, PROVING_BLOCKS, REST_AFTER_S, REST_PAUSES, BlockWatch
 from veil.cluster.members_chain.watch.disk import DAY_S, disk_forecast, note_free_space
 from veil.cluster.members_chain.watch.empty_blocks import EmptyBlocks
-from veil.cluster.members_chain.watch.probes import LONG_CUT_PROBES, ProbeResults
+from veil.cluster.members_chain.watch.probes import LONG_CUT_PROBES, PROBE_S, ProbeResults
 from veil.cluster.members_chain.watch.verdict import read_verdict
 
 A, B, C = KEYS = (b"a", b"b", b"c")
@@ -36,7 +39,7 @@ class WatchedChain:
         self.registry.least_version.return_value, self.registry.turns_end_s.return_value = (0, 9, 0), 0
         self.registry.membership.return_value = Mock(accounts=[A])
         clock = Mock(now_s=lambda: self.now_s, monotonic_s=lambda: self.now_s)
-        self.application = Mock(head=self.head, peer_ahead_s=0)
+        self.application = Mock(head=self.head, peer_ahead_s=0, offered_s=0)
         self.watch = BlockWatch(path, A, self.application, self.comet, EmptyBlocks(self.geth, self.registry, A), clock)
 
     async def is_stopped_after(self, seconds: int, *, step_s: int = 1, makes_blocks: bool = False) -> bool:
@@ -70,6 +73,26 @@ async def test_an_idle_chain_rests_until_the_next_term(chain: WatchedChain) -> N
     assert not chain.comet.broadcast.called
     await chain.is_stopped_after(900, step_s=100, makes_blocks=True)
     assert chain.head.number == PROVING_BLOCKS + 1
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize("event", ["none", "transaction", "cut"])
+async def test_looks_and_probes_are_rarer_only_at_rest(chain: WatchedChain, monkeypatch, event: str) -> None:
+    monkeypatch.setattr(blocks, "answers", probe := AsyncMock(return_value=True))
+    chain.comet.peers.return_value = [peer._replace(quiet_s=60) for peer in chain.comet.peers.return_value]
+    chain.now_s += REST_AFTER_S
+    loops = [asyncio.create_task(loop) for loop in (chain.watch.run(), chain.watch.until_a_connection_blocks())]
+    await asyncio.sleep(0.5)
+    if event == "transaction":
+        chain.application.offered_s = chain.now_s
+    probe.return_value = event != "cut"
+    await asyncio.sleep(REST_PAUSES * PROBE_S)
+    probe.reset_mock()
+    chain.comet.voting.reset_mock()
+    await asyncio.sleep(60)
+    await cancel_and_wait(*loops)
+    pauses = 60 / (REST_PAUSES if event == "none" else 1)
+    assert (chain.comet.voting.call_count, probe.call_count) == (pauses / LOOK_S, 2 * pauses / PROBE_S)
 
 
 @pytest.mark.parametrize("need", ["release", "turn", "gas"])

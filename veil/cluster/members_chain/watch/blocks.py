@@ -23,6 +23,13 @@ log = logging.getLogger(__name__)
 
 LOOK_S = 1.0
 
+REST_AFTER_S = 10.0
+REST_PAUSES = 3
+"""Once nothing has happened for the first, the pauses between looks and between probes are so many times longer.
+
+Probes are most of an idle validator's traffic.
+"""
+
 STUCK_S = 120.0
 """After this long, a silent connection counts as stuck.
 
@@ -62,7 +69,7 @@ class BlockWatch:
         while True:
             with suppress(ChainUnavailable):  # CometBFT does not answer while it applies a block
                 await self.look()
-            await asyncio.sleep(LOOK_S)
+            await self._pause(LOOK_S)
 
     async def until_a_connection_blocks(self) -> None:
         """Probes the validators. Returns once a dead connection is stuck, or keeps out a machine that the chain waits for."""
@@ -75,7 +82,14 @@ class BlockWatch:
             answered = {peer.id: result for peer, result in zip(peers, results, strict=True)}
             if self._probes.note(await self._comet.peers(), answered) and self._verdict.stopped_at is not None:
                 return
-            await asyncio.sleep(PROBE_S)
+            await self._pause(PROBE_S)
+
+    async def _pause(self, pause_s: float) -> None:
+        for _ in range(REST_PAUSES):
+            await asyncio.sleep(pause_s)
+            quiet_s = self._clock.monotonic_s() - max(self._moved_s, self._application.offered_s)
+            if quiet_s < REST_AFTER_S or self._wanted or self._wait or self._probes.cut_off:
+                return
 
     async def look(self) -> None:
         head = self._application.head
