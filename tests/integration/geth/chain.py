@@ -30,6 +30,9 @@ needs_geth = pytest.mark.skipif(
 EPOCH_BLOCKS = 32
 """Each block whose number is a multiple of this is final at once, and no other one."""
 
+GAS_LIMIT = 60_000_000
+"""`geth --dev` has the prices of the Amsterdam fork, under which its default does not hold the registry's code."""
+
 PATIENCE_S = 90.0
 POLL_S = 0.1
 
@@ -41,7 +44,7 @@ _LATE_BLOCK = """
 var newest = eth.getBlock("latest");
 var next = {
     timestamp: web3.toHex(newest.timestamp + %d), prevRandao: newest.hash, suggestedFeeRecipient: newest.miner,
-    parentBeaconBlockRoot: newest.hash, withdrawals: [],
+    parentBeaconBlockRoot: newest.hash, withdrawals: [], slotNumber: "0x0",
 };
 web3.currentProvider.send({jsonrpc: "2.0", id: 1, method: "testing_commitBlockV1", params: [next, [], null]});
 """
@@ -65,6 +68,7 @@ class Geth:
         self.url = self.rpc_url = f"http://{host}:{self._port}"
         self._log = directory / "geth.log"
         self._command = [str(PROGRAM), "--dev", "--datadir", str(directory), "--cache", "64", "--ipcdisable"]
+        self._command += ["--dev.gaslimit", str(GAS_LIMIT)]
         self._inside = inside
         self._process: subprocess.Popen[bytes] | None = None
         self._transfers: set[int] = set()

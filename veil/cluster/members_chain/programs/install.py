@@ -25,7 +25,7 @@ class GoModule(NamedTuple):
 
 
 PINNED = {
-    "geth": GoModule("github.com/ethereum/go-ethereum", "v1.17.10", "h1:b3WO+xux3pItpm13kqT5Xddv01zOxBFZxQgk/Ate4/M="),
+    "geth": GoModule("github.com/ethereum/go-ethereum", "v1.17.12", "h1:qLnMdxy6Dp8IghNo8l+oF4wuA5nIIXB6w7BWuuKKx0w="),
     "cometbft": GoModule("github.com/cometbft/cometbft", "v0.40.1", "h1:mYA1p9Ud0nkh3cMdC9z+ruiGkpEB+dSjIZ/jegMnsz4="),
 }
 
