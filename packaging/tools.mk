@@ -107,7 +107,7 @@ $(COMETBFT): | .setup/cometbft/modules
 $(CONTAINERD_PROGRAMS): | .setup/containerd/modules
 .setup/kube-router/bin/kube-router: | .setup/kube-router/modules
 .setup/configmap-reload/bin/configmap-reload: | .setup/configmap-reload/modules
-# These flags leave out what takes the compiler longest. `veil chain install` uses the same.
+# These flags leave out what takes the compiler longest.
 GO_QUICK := -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
 $(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router .setup/configmap-reload/bin/configmap-reload:
 	@echo "==> $(@F) in $(@D)"; \

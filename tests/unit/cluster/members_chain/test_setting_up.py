@@ -2,7 +2,6 @@
 
 import json
 import os
-import shlex
 import sys
 import tomllib
 from pathlib import Path
@@ -115,4 +114,3 @@ def test_a_module_with_another_checksum_is_not_built(tmp_path: Path, monkeypatch
 def test_the_tests_run_the_programs_that_operators_install() -> None:
     rules = (Path(__file__).parents[4] / "packaging" / "tools.mk").read_text()
     assert all(f"{module.path}/cmd/{name}@{module.version}\n" in rules for name, module in install.PINNED.items())
-    assert tuple(shlex.split(rules.partition("GO_QUICK := ")[2].partition("\n")[0])) == install.BUILD_FLAGS

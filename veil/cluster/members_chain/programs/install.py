@@ -29,8 +29,7 @@ PINNED = {
     "cometbft": GoModule("github.com/cometbft/cometbft", "v0.40.1", "h1:mYA1p9Ud0nkh3cMdC9z+ruiGkpEB+dSjIZ/jegMnsz4="),
 }
 
-BUILD_FLAGS = ("-pgo=off", "-gcflags=all=-l -dwarf=false", "-ldflags=-s -w")
-"""The tests' programs are built with the same flags."""
+BUILD_FLAGS = ("-pgo=off", "-gcflags=all=-dwarf=false", "-ldflags=-s -w")
 
 FOLDERS = "VEIL_CHAIN_PROGRAMS"
 GO_HINT = f"install Go 1.25 or later (https://go.dev/doc/install), or name a folder with both programs in {FOLDERS}"
