@@ -17,6 +17,8 @@ DEB_squid := squid-openssl squid-common squid-langpack libecap3 libltdl7 libtdb1
 DEB_wireguard-go := wireguard-go
 GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.12
 GO_PACKAGES_cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.40.1
+GO_PACKAGES_released-geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
+GO_PACKAGES_released-cometbft := github.com/cometbft/cometbft/cmd/cometbft@v0.38.27
 GO_PACKAGES_configmap-reload := github.com/jimmidyson/configmap-reload@v0.15.0
 GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
 GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
@@ -99,17 +101,20 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 GETH := .setup/geth/bin/geth
 COMETBFT := .setup/cometbft/bin/cometbft
+RELEASED_CHAIN := .setup/released-geth/bin/geth .setup/released-cometbft/bin/cometbft
 CONTAINERD := .setup/containerd/bin
 CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
 
 $(GETH): | .setup/geth/modules
 $(COMETBFT): | .setup/cometbft/modules
+.setup/released-geth/bin/geth: | .setup/released-geth/modules
+.setup/released-cometbft/bin/cometbft: | .setup/released-cometbft/modules
 $(CONTAINERD_PROGRAMS): | .setup/containerd/modules
 .setup/kube-router/bin/kube-router: | .setup/kube-router/modules
 .setup/configmap-reload/bin/configmap-reload: | .setup/configmap-reload/modules
 # These flags leave out what takes the compiler longest.
 GO_QUICK := -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
-$(GETH) $(COMETBFT) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router .setup/configmap-reload/bin/configmap-reload:
+$(GETH) $(COMETBFT) $(RELEASED_CHAIN) $(CONTAINERD_PROGRAMS) .setup/kube-router/bin/kube-router .setup/configmap-reload/bin/configmap-reload:
 	@echo "==> $(@F) in $(@D)"; \
 		GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
 		go install $(GO_QUICK) $(GO_PACKAGES_$(TOOL))

@@ -16,7 +16,7 @@ test-geth: setup $(GETH) ## the chain's conformance suite, the released registri
 	@VEIL_TEST_GETH=yes $(PYTEST) --timeout 600 -n 3 tests/integration/geth tests/upgrade/test_released_registry.py
 	@VEIL_TEST_GETH=yes $(PYTEST) -s tests/organisations/test_organisations.py
 
-test-members-chain: setup $(GETH) $(COMETBFT) ## the members' chain: faults of four validators, recovery, an update, conformance (ten minutes; SEED= other faults; root)
+test-members-chain: setup $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## the members' chain: faults of four validators, recovery, an update, conformance (ten minutes; SEED= other faults; root)
 	@$(PYTEST) -n 3 --dist loadfile tests/members_chain
 
 test-channel: setup ## a cluster with a state channel on a chain of slow blocks (two minutes)

@@ -35,7 +35,9 @@ from veil.model.wire.compatibility import OWN_CHAIN_KEYS
 from veil.model.wire.objects import KINDS, object_id
 from veil.model.wire.policy import NEW_CLUSTER, ClusterPolicy
 
-PROGRAMS = os.environ.get(FOLDERS) or os.pathsep.join(str(Path(__file__).parents[2] / ".setup" / name / "bin") for name in PINNED)
+SETUP = Path(__file__).parents[2] / ".setup"
+PROGRAMS = os.environ.get(FOLDERS) or os.pathsep.join(str(SETUP / name / "bin") for name in PINNED)
+RELEASED_PROGRAMS = os.pathsep.join(str(SETUP / f"released-{name}" / "bin") for name in PINNED)
 PATIENCE_S = 180.0
 NAMESPACE, WORKLOAD = KINDS["Namespace"], KINDS["Workload"]
 
@@ -46,7 +48,7 @@ class MemberMachine:
     chain: RegistryChain
     council: Council
     source: Path | None = None
-    """The tree of another release, whose code the machine runs."""
+    """The tree of another release, whose code the machine runs, with the last release's geth and CometBFT."""
     only_dials_out = False
     process: "subprocess.Popen[bytes] | None" = None
 
@@ -68,10 +70,9 @@ class MemberMachine:
 
     def start(self, module: Sequence[str] = ("veil", "chain", "run")) -> None:
         command = [sys.executable, "-m", *module, "--dir", str(self.directory)]
+        variables = os.environ | {FOLDERS: RELEASED_PROGRAMS if self.source else PROGRAMS}
         with self.log.open("ab") as log, self._inside():
-            self.process = subprocess.Popen(
-                command, stdout=log, stderr=log, cwd=self.source, env=os.environ | {FOLDERS: PROGRAMS}
-            )
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.source, env=variables)
 
     def processes(self) -> list[psutil.Process]:
         """Returns the service and its two programs."""

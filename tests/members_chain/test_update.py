@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from bench.chain.member_machines import MemberMachine, level, member_machines
 from tests.upgrade.released import check_out
 from veil.cluster.chain.organisations.requests import JoinKind
+from veil.cluster.members_chain.programs.comet import CometClient
 from veil.cluster.members_chain.programs.user import runs_as_root
 from veil.cluster.members_chain.status import OLD_SERVICE, UPDATE_HINT
 from veil.model.wire.policy import NEW_CLUSTER, write_policy
@@ -69,6 +70,34 @@ async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chai
         for machine in (beta, alpha):
             await veil_chain(machine, "recover", tmp_path / "member.json", "--without", "gamma")
         await beta.until(lambda status: status.barred == ("gamma",))
+
+
+@pytest.mark.timeout(600)
+async def test_the_programs_of_two_releases_share_blocks_and_databases(tmp_path: Path) -> None:
+    async def programs_of(machine: MemberMachine) -> tuple[str, str]:
+        status = await CometClient(machine.files.comet_socket).call("status")
+        return status["node_info"]["version"], await machine.geth.call("web3_clientVersion")
+
+    async def restart(machine: MemberMachine, source: Path | None, *, is_empty: bool = False) -> None:
+        await machine.stop()
+        if is_empty:
+            shutil.rmtree(machine.files.root / "data")
+        machine.source = source
+        machine.start()
+        await alpha.until(lambda status: [validator.signs for validator in status.validators] == [True] * 3)
+        for number in range(3):  # each proposes one
+            await alpha.write(f"{(await alpha.geth.block()).number}-{number}")
+        await level(*machines)
+
+    async with member_machines(tmp_path) as cluster:
+        alpha, beta, gamma = machines = [await cluster.add(name) for name in ("alpha", "beta", "gamma")]
+        alpha.source = beta.source = gamma.source = released = check_out("0.9.0", tmp_path)
+        await cluster.three(machines, replace(NEW_CLUSTER, least_version=(0, 9, 0)))
+        await restart(beta, None)
+        assert await programs_of(beta) != await programs_of(gamma)
+        await restart(alpha, None)
+        await restart(gamma, released, is_empty=True)
+        await restart(beta, released)
 
 
 @pytest.mark.timeout(600)
