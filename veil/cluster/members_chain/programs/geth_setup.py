@@ -61,6 +61,8 @@ def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:
         *(f"--ipcpath={socket}", "--authrpc.addr=127.0.0.1", "--authrpc.port=0"),
         # Without a write buffer, a crash loses the state of 128 blocks at most.
         *("--cache=64", "--cache.gc=0", "--history.state=1024", "--datadir.minfreedisk=0"),
+        # The index of logs would take more CPU time than all else that geth does with a block. Searches use the blocks' blooms.
+        "--history.logs.disable",
         # What the registry answers must not depend on a machine's speed.
         *("--rpc.evmtimeout=0", "--rpc.txfeecap=0"),
         *(f"--miner.gaslimit={GAS_LIMIT}", f"--miner.gasprice={TIP_WEI}", "--miner.recommit=500ms"),
