@@ -43,6 +43,9 @@ bench-idle-year: setup $(GETH) $(COMETBFT) ## the members' chain: disk and time 
 bench-year: setup $(GETH) $(COMETBFT) ## a CronJob of every minute, extrapolated to a year: heap, chain, time to join (nine minutes; OPTIONS=; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.year $(OPTIONS)
 
+bench-busy-year: setup $(GETH) $(COMETBFT) ## the members' chain alone in such a year, by store and by process (ten minutes)
+	@$(BIN)/python -m bench.chain.busy_year
+
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
 	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard
 
