@@ -84,10 +84,8 @@ async def test_the_agent_gets_no_replica_whose_work_the_node_has_done(monkeypatc
     monkeypatch.setattr(duties, "desired_instances", to_desired := Mock(return_value={}))
     parts, new, repeat = MagicMock(), Mock(), Mock()
     parts.local.identity.peer_id = bytes(38)
-    parts.replicas.placement.bindings.return_value, parts.replicas.placement.settle_repeats.return_value = (
-        [new, repeat],
-        {repeat.key},
-    )
+    parts.replicas.placement.bindings_for_agent.return_value = [new, repeat]
+    parts.replicas.placement.settle_repeats.return_value = {repeat.key}
     await Duties(parts)._sync_agent()
     assert to_desired.call_args.args[0] == [new]
 

@@ -10,8 +10,7 @@ import pytest
 from msgspec.structs import asdict, replace
 
 from tests.unit.cluster.channel.standby.founders import founded
-from tests.unit.cluster.channel.standby.test_hand_over import isolate, write_as_released
-from tests.unit.cluster.channel.test_present_authority import ROW, accepts, update_to_this_release
+from tests.unit.cluster.channel.steps import ROW, accepts, isolate, update_to_this_release, write_as_released
 from tests.unit.cluster.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
 from veil.cluster.chain.ports import NamespaceOwnerChanged
 from veil.cluster.channel.drafting import ObjectChange, draft

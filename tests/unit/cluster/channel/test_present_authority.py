@@ -1,8 +1,6 @@
 """An update counts by the rights of the present, whatever block it names and whenever a node stored it."""
 
 import asyncio
-import sqlite3
-from contextlib import closing, suppress
 from unittest.mock import AsyncMock
 
 import pytest
@@ -10,6 +8,7 @@ from msgspec.structs import replace
 
 from tests.doubles.mesh.serving import unchecked
 from tests.unit.cluster.channel.standby.founders import STANDBY, founded
+from tests.unit.cluster.channel.steps import ROW, accepts, as_released, update_to_this_release
 from tests.unit.cluster.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
 from veil.cluster.chain.records import Right
 from veil.cluster.chain.transactions.signer import LocalSigner
@@ -17,18 +16,13 @@ from veil.cluster.channel.authority import organisation_seats
 from veil.cluster.channel.home import RECEIPT, Reasons
 from veil.cluster.channel.ledger import Ledger, next_number, state_of
 from veil.cluster.channel.signatures import ChannelSignatures
-from veil.cluster.channel.spreading import CERTIFIED
-from veil.errors import VeilError
-from veil.model.wire.channel import EVERY_BLOCK, Attested, ReceiptAnswer, Row, Update
+from veil.model.wire.channel import EVERY_BLOCK, Attested, ReceiptAnswer, Update
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import prove_possession
 from veil.model.wire.objects import KINDS, Envelope, object_id
 from veil.model.wire.policy import changed, write_policy
 
 pytestmark = pytest.mark.looptime
-
-
-ROW = Row(WORKLOAD, WEB, generation=2, envelope=envelope(), template_generation=2, template_block=1, template_seed=bytes(32))
 
 
 def namespace_called(name):
@@ -43,12 +37,6 @@ async def made_up(writer, signers, *, block=1, state=(), **fields):
     receipts = [await ChannelSignatures(31337, CONTRACT, node.signer).receive(update) for node in signers]
     signature = await ChannelSignatures(31337, CONTRACT, writer.signer).write(update)
     return Attested(update=update, signature=signature, receipts=tuple(receipts))
-
-
-async def accepts(node, attested):
-    with suppress(VeilError):
-        await node.mesh.request(node.peer, CERTIFIED, encode(attested))
-    return node.replicas() is not None
 
 
 async def set_right(world, node, right):
@@ -70,20 +58,6 @@ async def newcomer_to(world):
     await world.settle()
     await node.channel.sync()
     return node
-
-
-def as_released(path):
-    """Turns a closed journal into one of version 1."""
-    with closing(sqlite3.connect(path)) as database:
-        database.executescript("DROP TABLE unchecked; DROP TABLE joined; DROP TABLE beginning; PRAGMA user_version = 1")
-
-
-async def update_to_this_release(world, node):
-    await node.end()
-    as_released(node.directory / "channel.db")
-    node.open()
-    await world.settle()
-    await node.channel.sync()
 
 
 @pytest.mark.parametrize("is_old", [False, pytest.param(True, marks=pytest.mark.long(in_ci=True))])

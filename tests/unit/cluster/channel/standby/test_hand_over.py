@@ -8,11 +8,10 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import asdict
 
-from tests.doubles.mesh.faults import Drop
 from tests.unit.cluster.channel.standby.founders import essence, founded
-from tests.unit.cluster.channel.world import CONTRACT, HALF, WEB, WORKLOAD, envelope
+from tests.unit.cluster.channel.steps import isolate, write_as_released
+from tests.unit.cluster.channel.world import CONTRACT, HALF, WEB, WORKLOAD
 from veil.cluster.channel.catching_up import HEADS
-from veil.cluster.channel.drafting import ObjectChange, draft
 from veil.cluster.channel.ledger import Ledger
 from veil.cluster.channel.signatures import ChannelSignatures
 from veil.cluster.channel.spreading import CERTIFIED
@@ -32,12 +31,6 @@ LAST_RELEASE = encode(Presence(version="0.9.0", dialled="ByPeers"))
 async def founders(tmp_path):
     async with founded(tmp_path) as running:
         yield running
-
-
-def isolate(founders, one, *others):
-    """Keeps from ``one`` all that ``others`` know, until the network heals."""
-    for other in others:
-        founders.world.network.afflict(Drop(sender=other.node.peer, receiver=one.node.peer))
 
 
 async def lose_writer_with_a_change(founders):
@@ -332,21 +325,6 @@ async def test_a_writer_that_restarts_goes_on_in_the_same_standstill(founders):
     row = await founders.alpha.apply(1)
     await founders.go_on()
     founders.assert_recorded(row)
-
-
-async def write_as_released(founders, *holders):
-    """Gives ``holders`` a change by alpha's second machine, as 0.9.0 has certified it. Returns its row."""
-    machine = founders.second
-    block = machine.projection.tip().number
-    change = ObjectChange(WORKLOAD, WEB, machine.row().generation, envelope(replicas=7))
-    ledger = machine.channel.ledgers.of(HALF)
-    update = draft(ledger, [change], machine.projection, generation=block, block=block, standby=True).update
-    seats = [ChannelSignatures(31337, CONTRACT, seat.node.signer) for seat in (founders.beta, founders.gamma)]
-    signature = await ChannelSignatures(31337, CONTRACT, machine.node.signer).write(update)
-    attested = Attested(update=update, signature=signature, receipts=tuple([await seat.receive(update) for seat in seats]))
-    for holder in holders:
-        holder.channel.ledgers.take(attested)
-    return holders[0].row()
 
 
 @pytest.mark.parametrize("then", ["blocks come", "a further write"])
