@@ -116,6 +116,8 @@ class Endings:
         cronjob = self._store.find("CronJob", *owner) if owner else None
         if owner is None or cronjob is None or withheld_from(cronjob) or "deletionTimestamp" in cronjob["metadata"]:
             return []
+        if cronjob["spec"].get("successfulJobsHistoryLimit") == 1:
+            return []  # the only success must not go for one whose record can still fail
         newest = run_of(succeeded)._replace(succeeded=True)
         siblings = self._store.grouped("Workload", _cronjob_of).of(owner)
         others = {run_of(workload): workload for workload in siblings if workload["metadata"]["name"] != newest.name}

@@ -133,6 +133,7 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
         ("Succeeded", {}, ["backup-1"]),
         ("Succeeded", {"successfulJobsHistoryLimit": 4}, []),
         ("Succeeded", {"successfulJobsHistoryLimit": 0}, ["backup-1", "backup-2", "backup-3"]),
+        ("Succeeded", {"successfulJobsHistoryLimit": 1}, []),
         ("Running", {}, []),
     ],
 )
