@@ -6,8 +6,9 @@ bench-apply: setup .setup/dockerd .setup/kubernetes $(GETH) $(COMETBFT) ## from 
 bench-at-rest: setup ## a member's memory and processor time at rest, beside one of release 0.9.0 (two minutes; root)
 	@$(BIN)/python -m bench.at_rest 0.9.0
 
-bench-founders-at-rest: setup $(GETH) $(COMETBFT) ## a founder's processor time and traffic at rest, beside one of release 0.9.0 (15 minutes; OPTIONS=; root)
-	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.at_rest 0.9.0 --founded $(OPTIONS)
+bench-founders-at-rest: setup $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## a founder's processor time and traffic at rest, beside one of release 0.9.0 (15 minutes; OPTIONS=; root)
+	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.at_rest 0.9.0 --founded \
+		--released-programs "$(CURDIR)/.setup/released-geth/bin:$(CURDIR)/.setup/released-cometbft/bin" $(OPTIONS)
 
 bench-edge: setup $(GETH) $(COMETBFT) ## a small member's traffic and memory at rest, on a slow line, beside a founder's traffic (20 minutes; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.footprint --edge

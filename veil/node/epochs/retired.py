@@ -5,7 +5,7 @@ longer, counted from when this process first saw it retired: a chain that takes 
 nobody but the members has the keys. The KeyEpoch itself is small, and stays for `veil key show`.
 
 The share goes with the keys: a disk that is read later then opens nothing of that epoch. The journal forgets the epoch's rounds
-once their transcripts have gone too: a round that took a forgotten one's name would replace its transcript.
+after the transcripts' retention: a round that took a forgotten one's name would replace its transcript.
 """
 
 import logging
