@@ -222,6 +222,23 @@ async def test_a_writer_that_cannot_read_its_ledger_starts_and_asks_for_the_copy
         founders.assert_recorded(row)
 
 
+async def test_a_lost_ledger_stays_lost_across_a_restart_once_a_readable_one_has_replaced_it(founders):
+    alpha = founders.alpha
+    founders.cut_off(founders.gamma)
+    await alpha.apply(1)
+    older = alpha.channel.ledgers.of(HALF)
+    await alpha.apply(2)
+    await alpha.stop()
+    with closing(sqlite3.connect(alpha.node.directory / f"channel-{CONTRACT}.db")) as database:
+        database.executescript("UPDATE ledgers SET head=x'00'")
+    isolate(founders, alpha, founders.beta, founders.second)
+    await alpha.start()
+    alpha.channel.ledgers.adopt(older)
+    await alpha.restart()
+    with pytest.raises(ChainStands, match="has yet to ask"):
+        await alpha.apply(3)
+
+
 async def test_a_stranger_records_nothing_of_a_writer_when_the_channel_is_turned_off(tmp_path):
     async with founded(tmp_path, all_own=False) as founders:
         stranger = founders.beta

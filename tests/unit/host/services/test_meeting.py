@@ -13,7 +13,7 @@ import pytest
 from tests.waiting import ENOUGH_S, until
 from veil.base.identity import Identity, seal
 from veil.base.types import ClusterId, PeerId
-from veil.errors import Forbidden, SignatureInvalid, Untrusted
+from veil.errors import Forbidden, LimitExceeded, SignatureInvalid, Untrusted
 from veil.host.services import meeting, sockets
 from veil.host.services.carrier import connections
 from veil.host.services.carrier.callbacks import WaitingConnections
@@ -174,6 +174,19 @@ async def test_a_liar_that_plays_both_ends_leaves_room_for_other_pairs(monkeypat
             assert third.meetings._pace((honest.peer, victim.peer), 1) == 0
             honest.meets(victim, at=third)
             assert await honest.says(victim, b"x") == b"x"
+
+
+@pytest.mark.looptime
+async def test_only_the_connections_that_a_member_seeks_use_up_its_sure_room(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(meeting, "RELAYED_MAX", 1)
+    meetings = Meetings(Identity.generate(), lambda: CLUSTER)
+    liar, victim, honest = (PeerId(letter * 32) for letter in (b"l", b"v", b"h"))
+    pairs = [(liar, victim)] * 3 + [(victim, honest)] * 3
+    with socket.socket() as connection:
+        for _ in range(2):  # the room is free again once these have given up
+            attempts = [meetings._bring_together(pair, connection) for pair in pairs]
+            errors = await asyncio.gather(*attempts, return_exceptions=True)
+            assert [type(error) for error in errors] == [TimeoutError, TimeoutError, LimitExceeded] * 2
 
 
 def test_a_token_is_its_makers_word_for_a_while() -> None:

@@ -47,7 +47,8 @@ async def write_records(world, *accounts, home=HOME.peer_id):
     """Admits a workload with a Secret, has the product seal it, and writes it to the chain."""
     container = pod_spec(COMMAND)["containers"][0] | {"envFrom": [{"secretRef": {"name": "login"}}]}
     container["resources"] = {"requests": {"cpu": "1500m", "memory": "3Gi"}}
-    spec = {"confidential": True, "placement": {"organisations": list(accounts)}, "template": {"containers": [container]}}
+    placement = {"organisations": list(accounts)} if accounts else {}
+    spec = {"confidential": True, "placement": placement, "template": {"containers": [container]}}
     stores, writer, local = world.world, Mock(wraps=FakeWriter()), world.node.local
     stores.write(lambda chain: chain.put_epoch(EpochRow(epoch=1, digest=b"e" * 32, active=True)))
     verbs = verbs_of(stores.store, writer, local.clock, local.random)
@@ -74,7 +75,7 @@ async def write_records(world, *accounts, home=HOME.peer_id):
         policy="BinPack",
         resources=sealed.resources_digest,
         template=sealed.template_digest,
-        organisations=wanted.parts.rules["organisations"],
+        organisations=wanted.parts.rules.get("organisations", ()),
         unshared=sealed.is_unshared,
     )
     stores.anchor("Workload", RECORDS, encode(envelope))
@@ -83,13 +84,18 @@ async def write_records(world, *accounts, home=HOME.peer_id):
 
 
 async def renew_keys(world):
-    """Has the home node make the demands that epochs 1 and 2 lack."""
+    """Begins epoch 2, and has the home node make the demands that both epochs lack."""
+    world.world.write(lambda chain: chain.put_epoch(EpochRow(epoch=2, digest=b"f" * 32, active=True)))
+    await make_demands(world, epochs=(1, 2))
+
+
+async def make_demands(world, epochs=(1,)):
+    """Has the home node make the demands that these epochs lack."""
     stores = world.world
 
     async def anchor(kind, row_id, generation, data):
         stores.anchor("Demand", row_id, data, generation=generation + 1)
 
-    stores.write(lambda chain: chain.put_epoch(EpochRow(epoch=2, digest=b"f" * 32, active=True)))
     demands = Demands(
         identity=HOME,
         objects=Mock(apply_object=anchor),
@@ -98,7 +104,7 @@ async def renew_keys(world):
         copies=Mock(keep=lambda contents, homes: _put(stores.mesh, contents)),
         acting=world.node.state.acting,
     )
-    await demands.complete([keys_of(world, 1), keys_of(world, 2)])
+    await demands.complete([keys_of(world, epoch) for epoch in epochs])
 
 
 async def _put(mesh, contents):

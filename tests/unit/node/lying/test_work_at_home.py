@@ -15,6 +15,7 @@ from tests.unit.node.lying.collusion import (
     Collusion,
     ask_home_node,
     key_shares_sent_to,
+    make_demands,
     renew_keys,
     write_records,
 )
@@ -101,6 +102,22 @@ async def test_the_pool_shows_a_home_node_that_gives_keys_to_any_node(world, mon
     monkeypatch.setattr(bindings, "_is_admissible", lambda local, bound: True)
     monkeypatch.setattr(takeovers, "check_own_node", lambda *_: None)
     assert await gains(world, OWNER) == {"template", "resources", "Secret"}
+
+
+async def test_keys_are_deposited_as_soon_as_a_demand_has_brought_the_shares(world):
+    await begin(world)
+    collusion, giver = Collusion(world), world.capability(UpdatesCapability)._giver
+    world.set_list(OWNER)
+    await write_records(world)
+    await rotate(world, CHANGED_WORD, 3)
+    world.set_list(OWNER, HOST)
+    for machine in (world.member, world.liars[0]):
+        see(world, machine, PeerState.ALIVE)
+    await giver.sync_deposits()
+    assert not collusion.deposits()
+    await make_demands(world)
+    await giver.sync_deposits()
+    assert len(collusion.deposits()) == 2
 
 
 async def test_a_newly_named_home_node_gives_the_key_once_it_has_adopted_it(world):

@@ -11,6 +11,7 @@ from bench.made_up import NAMESPACE, in_virtual_time, made_up_cluster
 from tests.doubles.clocks import HandClock
 from veil.base.identity import Identity
 from veil.base.types import Secret
+from veil.cluster.chain.standstill import Standstill
 from veil.model.store.journal import open_journal
 from veil.model.wire.codec import encode, sha256
 from veil.model.wire.objects import KINDS, Envelope, object_id
@@ -97,6 +98,20 @@ def test_the_own_copy_of_the_chain_has_to_have_heard_the_others(tmp_path):
             cluster.parts.state.follower.is_chain_live = lambda: True
             await asyncio.sleep(LIST_S + 1)
             assert (restarted(cluster).has(OLD, 1), restarted(cluster).has(NEW, 1)) == (True, False)
+
+    start_after(tmp_path, "rollback")
+    in_virtual_time(run())
+
+
+def test_what_looks_like_a_standstill_lists_nothing(tmp_path):
+    async def run():
+        async with made_up_cluster(tmp_path, 3) as cluster:
+            cluster.parts.rollback._has_own_chain = True
+            cluster.parts.local.chain.set_standstill_source(lambda: Standstill(block=1))
+            await asyncio.sleep(LIST_S + 1)
+            assert cluster.parts.state.follower.standstill is not None
+            apply(cluster, "old")
+            assert restarted(cluster).has(OLD, 1)
 
     start_after(tmp_path, "rollback")
     in_virtual_time(run())
