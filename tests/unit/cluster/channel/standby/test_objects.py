@@ -59,10 +59,15 @@ class HomeNode:
 
 
 @pytest.fixture
-async def home(tmp_path):
-    async with founded(tmp_path) as founders:
-        yield (node := HomeNode(founders))
-        node.store.close()
+async def founders(tmp_path):
+    async with founded(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture
+async def home(founders):
+    yield (node := HomeNode(founders))
+    node.store.close()
 
 
 def job(**spec):
