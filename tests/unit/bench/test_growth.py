@@ -36,6 +36,9 @@ LINES_EACH_MAX = {"objects": 3, "replicas": 30, "namespaces": 20, "history": 3}
 A coordinator reads all leases twice in a lease, and after another node's append.
 """
 
+TICK_LINES = 2500
+"""A tick of the coordinator takes at most so many lines. Ten seconds can have one tick more at one size than at the other."""
+
 
 def write_each_kind(cluster: MadeUpCluster, second: int) -> None:
     if second == 0:
@@ -57,7 +60,7 @@ async def lines_in_all_roles(size: str, count: int) -> tuple[float, float]:
         cluster.write(*map(cluster.past_append, range(SHARDS)))  # each shard in use costs a tick some lines
         cluster.write(*(map(makers[size], range(count)) if size in makers else ()))
         async with growth.in_roles(cluster, count if size == "replicas" else 10):
-            await cluster.play()
+            await growth.load(cluster, 2, lambda: 0, causes)  # the first blocks end the work that the set-up has caused
             with lines_counted() as meter:
                 at_rest = await growth.load(cluster, 2, meter, causes)
                 writing = await growth.load(cluster, 2, meter, causes, write_each_kind)
@@ -70,7 +73,7 @@ def lines_for_each_more(size: str, monkeypatch: pytest.MonkeyPatch) -> list[floa
     monkeypatch.setattr(events, "PRUNE_EVERY_S", 600.0)  # it goes through all Events, of which there are TOTAL_MAX at most
     monkeypatch.setattr(reader, "LOOK_AGAIN_S", 600.0)  # it goes through all namespaces
     few, many = (in_virtual_time(lines_in_all_roles(size, factor * SIZES[size])) for factor in (1, 10))
-    return [(more - less) / (9 * SIZES[size]) for less, more in zip(few, many, strict=True)]
+    return [(more - less - TICK_LINES) / (9 * SIZES[size]) for less, more in zip(few, many, strict=True)]
 
 
 @pytest.mark.long(in_ci=True)
