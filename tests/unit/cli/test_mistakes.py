@@ -14,6 +14,7 @@ from veil.errors import Conflict, NodeUnavailable
 @pytest.fixture(autouse=True)
 def shop(served: FakeNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("VEIL_DIR", raising=False)
+    monkeypatch.setattr("veil.cli.instances.starting.START_WAIT_S", 0)
     served.store.put({"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": "shop"}, "spec": {}})
     served.store.put(a_workload() | {"metadata": {"name": "web", "namespace": "shop", "generation": 1}})
     served.store.put(a_node())
