@@ -36,6 +36,7 @@ from typing import Any
 from bench.made_up import CONTROLLERS, NAMESPACE, MadeUpCluster, in_virtual_time, made_up_cluster, running_controller
 from veil.base.processes.memory import collect_rarely
 from veil.base.types import SHARDS
+from veil.model.wire.peers.services import SERVICES_MAX
 from veil.model.wire.peers.status import STATUS
 from veil.node.peers.names import LISTED_S
 from veil.node.peers.services import PERIOD_S, SERVICES
@@ -115,7 +116,8 @@ async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = t
     """
     async with temporary_cluster(nodes) as cluster:
         await run_replicas(cluster, replicas)
-        assert cluster.answered_bytes > replicas * 32 * min(nodes - 1, replicas), "the node does not name all replicas"
+        named = min(replicas, SERVICES_MAX * REPLICAS_EACH)
+        assert cluster.answered_bytes > named * 32 * min(nodes - 1, replicas), "the node does not name all replicas"
         return {
             "steady": await load(cluster, periods, meter, HOME_CAUSES),
             "changing": await load(cluster, periods, meter, HOME_CAUSES, each_second=_make_one_unready),

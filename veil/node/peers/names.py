@@ -3,6 +3,7 @@
 Every node with an Instance of the namespace asks every few seconds, and nearly always has the answer already, or a recent one.
 """
 
+import logging
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
@@ -44,6 +45,8 @@ from veil.model.wire.peers.services import (
 from veil.node.instances.holders import Holders
 from veil.node.peers.standby_names import with_replicas
 from veil.secrecy.objects import revisions
+
+log = logging.getLogger(__name__)
 
 LISTED_S = 2.0
 """How old a home node's list of names may be. The readiness of replicas is always current."""
@@ -211,6 +214,12 @@ class KnownNames:
                 cache.answer = None
         cache.unanswered.clear()
         if cache.answer is None:
+            if len(cache.services.values) > SERVICES_MAX:
+                log.warning(
+                    "namespace %s has more than SERVICES_MAX=%d names, so the last ones are not found: divide it",
+                    cache.name,
+                    SERVICES_MAX,
+                )
             cache.answer = PreparedAnswer(
                 cache.services.values[:SERVICES_MAX], cache.encoded.values[:SERVICES_MAX], cache.policies
             )

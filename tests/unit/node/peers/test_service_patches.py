@@ -230,3 +230,16 @@ async def test_a_node_learns_the_blocks_of_the_nodes_that_run_its_namespace(aski
     asking.fault = ""
     scene.ready(1, scene.world.other.peer_id)
     assert await known() == ({}, [])
+
+
+async def test_names_beyond_the_limit_are_left_out_with_a_warning(
+    asking: Asking, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    names = asking.scene.home._names
+    known = [service.name for service in names.answer(SPACE).services]
+    monkeypatch.setattr("veil.node.peers.names.SERVICES_MAX", len(known) + 1)
+    for name, is_too_many in (("y", False), ("z", True)):
+        asking.scene.put("Service", name, SELECTING)
+        await asyncio.sleep(LISTED_S)
+        assert [service.name for service in names.answer(SPACE).services] == [*known, "y"]
+        assert ("namespace default has more than SERVICES_MAX" in caplog.text) == is_too_many
