@@ -170,7 +170,9 @@ def _instances(client: "BlockingClient", target: str, where: str) -> "list[Obj]"
             hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view --dir NODE_DIR`",
         )
     desired = desired_of(workload)
-    if not desired.replicas or desired.is_over or desired.paused:
+    if desired.is_over:
+        raise NotFound(f"{name} has ended, and its Pods are gone", hint=f"`veil describe {name}` shows how it ended")
+    if not desired.replicas or desired.paused:
         raise _without_instance(name)
     return []
 

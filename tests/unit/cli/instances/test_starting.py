@@ -11,6 +11,7 @@ from tests.unit.cli.invocation import Veil
 from veil.base.types import Obj
 from veil.cli.diagnosis.explanations import EXPLANATIONS
 from veil.cli.instances import starting
+from veil.model.manifest.ending import RECORD
 
 Meanwhile = Callable[..., list[float]]
 WAITING = "waiting for hello to start\n"
@@ -62,6 +63,13 @@ async def test_the_wait_has_an_end(veil: Veil, meanwhile: Meanwhile, monkeypatch
     pauses = meanwhile()
     assert "has no Pod yet" in (await veil("logs", "hello")).err
     assert sum(pauses) == starting.START_WAIT_S
+
+
+async def test_work_that_has_ended_is_not_awaited(veil: Veil, served: FakeNode, meanwhile: Meanwhile) -> None:
+    pauses = meanwhile()
+    outcome = {"generation": 1, "replicas": 2, "reason": "Completed", "at": "2027-01-01T00:00:00Z"}
+    served.store.put(a_workload("done") | {"status": {RECORD: outcome}})
+    assert ("done has ended, and its Pods are gone" in (await veil("logs", "done")).err, pauses) == (True, [])
 
 
 async def test_an_init_container_that_runs_is_read_at_once(veil: Veil, served: FakeNode, meanwhile: Meanwhile) -> None:

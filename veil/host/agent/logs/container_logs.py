@@ -175,7 +175,7 @@ class Logs:
         if options.previous:
             paths = [aside for aside in map(previous_of, paths) if aside.exists()]
             if not paths:
-                raise NotFound(f"container {options.container} has not been restarted", hint="leave out --previous")
+                raise NotFound(f"container {options.container} has no log of an earlier run", hint="leave out --previous")
         files = [self._reader(path, timestamps=options.timestamps) for path in paths]
         try:
             await asyncio.to_thread(self._begin, paths, files, options, self._clock.now_s())

@@ -162,7 +162,7 @@ async def test_times_go_on_after_a_rotation(logs: Logs, clock: HandClock, monkey
 
 
 async def test_previous_is_the_run_before(logs: Logs, clock: HandClock) -> None:
-    with pytest.raises(NotFound, match="has not been restarted"):
+    with pytest.raises(NotFound, match="has no log of an earlier run"):
         await read(logs, previous=True)
     for run in (b"first\n", b"second\n", b"third\n"):
         write_at(logs, clock, 0, run)
