@@ -1,6 +1,7 @@
 """`veil doctor` knows a founded cluster and a joining machine, and gives a founder no administrator's step."""
 
 import json
+import os
 import re
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
@@ -15,6 +16,7 @@ from tests.unit.cli.invocation import Veil
 from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
 from veil.base.identity import Identity, peer_id_text
+from veil.base.processes.child import PROXY
 from veil.cli.diagnosis.founded.advice import for_founders
 from veil.cli.diagnosis.node_checks import findings
 from veil.client.command_line.check_results import CheckResult, Level
@@ -23,7 +25,7 @@ from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
 from veil.cluster.members_chain.status import ChainStatus
 from veil.cluster.members_chain.watch.verdict import ChainVerdict
-from veil.node.founding import report, units, ways
+from veil.node.founding import report, stored_proxy, units, ways
 from veil.node.founding.answers import OperatorAnswers, write_answers
 
 GENESIS = Genesis("test", 5, 0, "0x" + "11" * 20, (), ConsensusStart((b"a" * 32, b"b" * 32)))
@@ -61,6 +63,29 @@ async def test_a_joining_machine_is_found_without_options(veil: Veil, usual: Pat
     assert "to the inviter: joining, the chain, the mesh, workloads: it is silent" in out
     assert list(await checks(veil, "--dir", str(usual))) == ["founding", "way"]
     assert "founding" not in (await veil("--kubeconfig", str(usual / "another"), "doctor")).out
+
+
+@pytest.mark.parametrize(
+    ("answers", "in_shell", "tried"), [(JOINING, "", "stored"), (JOINING, "shell", "shell"), (MEMBER, "shell", "stored")]
+)
+async def test_the_ways_are_tried_with_the_services_proxy_unless_a_joiner_tries_another(
+    veil: Veil, usual: Path, dial: AsyncMock, monkeypatch: pytest.MonkeyPatch, answers: OperatorAnswers, in_shell: str, tried: str
+) -> None:
+    write_answers(usual, answers)
+    monkeypatch.setattr(units, "unit_directory", lambda unit: usual)
+    monkeypatch.setattr(stored_proxy, "FILE", file := usual.with_name("veil-node"))
+    file.write_text("HTTPS_PROXY=stored\n")
+    own = {name: value for name, value in os.environ.items() if name not in PROXY}
+    monkeypatch.setattr(os, "environ", own | {"HTTPS_PROXY": in_shell})
+    proxies = set()
+
+    def note_proxy(*_: object, **__: object) -> None:
+        proxies.add(os.environ["HTTPS_PROXY"])
+        raise TimeoutError
+
+    dial.side_effect = note_proxy
+    await checks(veil, "--dir", str(usual))
+    assert proxies == {tried}
 
 
 async def test_a_member_whose_services_are_down_is_sent_to_them(veil: Veil, directory: Path) -> None:

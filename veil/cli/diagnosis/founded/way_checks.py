@@ -37,7 +37,8 @@ def findings(directory: Path, answers: OperatorAnswers, nodes: Sequence[Obj]) ->
     """Returns a result for each member that was tried. Without ``nodes`` that is the inviter."""
     members = _members(directory, answers, nodes) if nodes else _inviter(answers)
     with suppress(ConfigInvalid):
-        if answers.organisation and units.unit_directory(units.NODE_UNIT) == directory:
+        is_trying_another = not answers.organisation and stored_proxy.has_proxy()
+        if units.unit_directory(units.NODE_UNIT) == directory and not is_trying_another:
             stored_proxy.use_stored_proxy()
     return asyncio.run(_try_all(sorted(members, key=lambda member: not member.address.tunnel_port)[:MEMBERS_TRIED], answers))
 
