@@ -145,6 +145,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     if line.kind != "witness":
         await inspect_founding(machine)
         await machine.start_node()
+        machine.make_kubeconfig_default()  # own work can run while the keys are made
         if len((await cluster_report(machine.directory))["organisations"]) >= line.charter.founders:
             await machine.await_conditions("the node has the keys that the members made together", "KeysReady")
     machine.say_how_to_go_on()

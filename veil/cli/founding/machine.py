@@ -416,17 +416,21 @@ class NewMachine:
                     raise DeadlineExceeded(f"still waiting: {missing}", hint=f"{hint}, and run the same command again")
                 await asyncio.sleep(POLL_S)
 
+    def make_kubeconfig_default(self) -> None:
+        """Makes the node's kubeconfig the user's default, if there is none."""
+        default = kubeconfig.DEFAULT_PATH.expanduser()
+        with suppress(OSError):
+            default.parent.mkdir(exist_ok=True, mode=0o700)
+            default.symlink_to(self.directory / "kubeconfig")
+
     def say_how_to_go_on(self) -> None:
-        """Makes the kubeconfig the user's default if there is none, and says what is left to the operator."""
+        """Gives the user a default kubeconfig, and says what is left to the operator."""
         if isinstance(self._services, DetachedServices):
             self.steps.note("systemd does not run these processes: run this command again after a crash or a reboot")
         if self.kind is JoinKind.WITNESS:
             return
         own = self.directory / "kubeconfig"
-        default = kubeconfig.DEFAULT_PATH.expanduser()
-        with suppress(OSError):
-            default.parent.mkdir(exist_ok=True, mode=0o700)
-            default.symlink_to(own)
+        self.make_kubeconfig_default()
         if kubeconfig.config_path().resolve() != own:
             self.steps.note(f"`veil` asks another cluster by default. For this one: export VEIL_KUBECONFIG={own}")
         self.steps.note(f"for `veil node`, `veil organisation` and the like: export VEIL_DIR={self.directory}")

@@ -87,5 +87,8 @@ class NewPod(NewMachine):
             "VEIL_CONTRACT_BLOCK": str(block),
         }
 
+    def make_kubeconfig_default(self) -> None:
+        """Does nothing: the pod's environment names its kubeconfig."""
+
     def say_how_to_go_on(self) -> None:
         self.steps.note("Kubernetes runs the node from now on. Check it with `kubectl exec deploy/veil -- veil doctor`")
