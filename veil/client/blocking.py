@@ -249,7 +249,8 @@ def unavailable(config: KubeConfig, error: Exception, *, open_end: bool = False)
         )
     return NodeUnavailable(
         f"the node's API at {config.server} does not answer: {why}",
-        hint="is the node running? see `veil dev status`, or name another node's kubeconfig in VEIL_KUBECONFIG",
+        hint="is the node running? see `systemctl status veil-node` or `veil dev status`, "
+        "or name another node's kubeconfig in VEIL_KUBECONFIG",
     )
 
 

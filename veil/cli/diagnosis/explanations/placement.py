@@ -114,7 +114,7 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "The cluster has no key epoch that the coordinator can use. A founded cluster's first keys wait until all founders "
         "have joined. Meanwhile your workloads run on your own machines, unless the cluster allows nodes of older releases, "
         "and only a place on a partner's machine waits.",
-        "In a founded cluster, `veil status` names the founders that are missing. To begin with two, run "
+        "In a founded cluster, `veil status` names the founders that are missing, if any. To begin with two, run "
         "`veil key renewal on --founders 2` on the first machine of both. Where an administrator runs the registry, hold a key "
         "ceremony (`veil key`). If the cluster has keys, `veil doctor` says which part of the epoch is missing.",
     ),

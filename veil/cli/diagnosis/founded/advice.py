@@ -40,7 +40,7 @@ def for_founders(result: CheckResult, overview: Obj) -> CheckResult:
 
 def _for_keys(overview: Obj) -> str:
     if not overview or overview["keys"]:
-        return "start the other members' machines; `veil why keys` says whether anybody has to act"
+        return "it passes if the other members' machines run; `veil why keys` says whether anybody has to act"
     if awaited := awaited_founders(overview):
         return f"the first keys wait for {awaited} to join; `veil status` says who has to act"
     return "the nodes are making the first keys; `veil why keys` says whether anybody has to act"
