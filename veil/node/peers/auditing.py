@@ -33,7 +33,7 @@ from veil.model.wire.peers.audits import (
     answer_with,
     read_answer,
 )
-from veil.model.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.model.wire.placement.rounds import Bound, Leaf, LeafBatch, Transcript, read_bound
 from veil.secrecy.access.access import Access
 from veil.secrecy.access.table import Content, Party
 from veil.secrecy.placement.audit import CheckState, Evidence, Report, audit
@@ -178,7 +178,7 @@ class Auditing:
 
         It looks on this node first, then asks the appender's nodes, and then all other live members.
         """
-        answers = [(self._local.peer, self._own_answer(leaf, gaps))]
+        answers = [(self._local.peer, self._own_records(leaf, gaps)[1])]
         appenders = {node.peer for node in self._local.view.nodes() if node.confirmed_operator == row.sender}
         alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE]
         others = [peer for peer in alive if peer != self._local.peer]
@@ -240,21 +240,23 @@ class Auditing:
         held = (read_bound(binding.bound) for binding in self._bindings() if binding.bound)
         return next((bound for bound in held if isinstance(bound, Bound) and leaf_hash(bound.leaf) == leaf), None)
 
-    def _own_answer(self, leaf: Digest, gaps: dict[str, str]) -> AuditAnswer:
-        """Returns this node's records of the leaf. A damaged file counts as missing, and is noted in ``gaps``."""
+    def _own_records(self, leaf: Digest, gaps: dict[str, str]) -> tuple[Leaf | None, AuditAnswer]:
+        """Returns what the leaf stands for, and this node's records of it. A damaged file is missing, and noted in ``gaps``."""
         try:
             bound = self._own_bound(leaf)
             signed = self._transcripts.find_signed(leaf)
-            if bound is not None and (takeover := self._transcripts.find_takeover(RoundId(bound.leaf.round))) is not None:
-                return TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
+            decision = bound or signed  # another node may have appended what this one decided
+            takeover = self._transcripts.find_takeover(RoundId(decision.leaf.round)) if decision else None
         except VeilError as error:
             log.error("%s", error.message)
             gaps["bound"] = error.message
-            bound = None
-            signed = None
-        decision = bound or signed  # another node may have appended what this one decided
-        transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps) if decision is not None else None
-        return answer_with(bound, transcript, signed)
+            decision = None
+        if decision is None:
+            return None, AuditAnswer(bound=None, transcript=None)
+        if takeover is not None:
+            return decision.leaf, TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
+        transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps)
+        return decision.leaf, answer_with(bound, transcript, signed)
 
     def _find_transcript(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
         try:
@@ -268,13 +270,12 @@ class Auditing:
 
     async def _check(self, peer: PeerId, payload: bytes) -> AuditAnswer:
         """Returns the records of a leaf that another node may read. Raises Forbidden, NotFound."""
-        answer = self._own_answer(Digest(decode(payload, AuditQuestion).leaf), {})
-        bound = answer.bound or (answer.signed if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) else None)
-        if bound is None:
+        leaf, answer = self._own_records(Digest(decode(payload, AuditQuestion).leaf), {})
+        if leaf is None:
             raise NotFound("no such leaf is known here")
         epoch = self._local.epoch.key_epoch if self._local.epoch else None
-        is_in_committee = epoch is not None and epoch.epoch == bound.leaf.epoch and peer in epoch.committee
-        namespace = namespace_of(bound.leaf.object_id)
+        is_in_committee = epoch is not None and epoch.epoch == leaf.epoch and peer in epoch.committee
+        namespace = namespace_of(leaf.object_id)
         if Content.TRANSCRIPTS in self._access.readable_contents(
             AUDIT, peer, namespace, [Party.COMMITTEE] if is_in_committee else []
         ):

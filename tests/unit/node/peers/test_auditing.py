@@ -14,7 +14,7 @@ from veil.cluster.mesh.ports import PeerState
 from veil.errors import ChainUnavailable, Forbidden, InvalidInput, MeshUnavailable, NotFound
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.merkle import is_in, leaf_hash
-from veil.model.wire.peers.audits import AuditAnswer, AuditQuestion
+from veil.model.wire.peers.audits import AuditAnswer, AuditQuestion, TakeoverAuditAnswer, read_answer
 from veil.model.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 from veil.node.peers.auditing import AUDIT, Auditing, parse_name
 from veil.secrecy.access.access import Access
@@ -136,6 +136,20 @@ async def test_a_coordinator_shows_its_round_although_another_node_appended_the_
         auditor.transcripts.keep_leaf(scene.leaf, scene.bound)
         scene.audits[scene.coordinator.number]._own_bound = lambda leaf: None
         assert (await scene.audit(auditor))["verdict"] == "agreed"
+
+
+async def test_a_coordinator_shows_its_takeover_although_another_node_appended_the_leaf(tmp_path: Path) -> None:
+    async with SignedScene(tmp_path) as scene:
+        coordinator = scene.coordinator
+        any_signed = coordinator.transcripts.find(scene.round, "coordinator").open
+        coordinator.transcripts.keep_takeover(scene.round, any_signed)
+        scene.audits[coordinator.number]._own_bound = lambda leaf: None
+        serve = coordinator.mesh._handlers[AUDIT]
+        question = encode(AuditQuestion(leaf=scene.leaf))
+        answer = read_answer(await serve(scene.others()[0].peer, question))
+        assert answer == TakeoverAuditAnswer(bound=None, transcript=None, takeover=any_signed)
+        with pytest.raises(Forbidden):
+            await serve(PeerId(bytes(32)), question)
 
 
 async def test_a_member_that_is_shown_a_forged_transcript_names_the_coordinator(scene: Scene) -> None:
