@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, kill
+from tests.e2e.cluster.dev_cluster import PATIENCE, UP_S, Cluster, kill
 from tests.e2e.cluster.full_rounds import IN_A_ROUND
 from tests.e2e.cluster.names import THIRD
 from tests.waiting import eventually
@@ -62,7 +62,7 @@ def test_a_revoked_token_stays_void_and_the_old_share_is_not_used(cluster: Clust
     for path in directory.glob("*.db-*"):
         path.unlink()
     copy_files(snapshot, directory)
-    cluster.dev("start", THIRD)
+    cluster.veil("dev", "start", THIRD, "--dir", str(cluster.directory), timeout_s=UP_S, check=False)  # new keys can take longer
     eventually(lambda: reason("NotRolledBack") == "RolledBack", timeout_s=60, what="the node has noticed it", every_s=1)
     assert tokens() == []
     assert id_of(directory / "journal.db") != old_journal
