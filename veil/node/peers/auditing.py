@@ -39,6 +39,7 @@ from veil.secrecy.access.table import Content, Party
 from veil.secrecy.placement.audit import CheckState, Evidence, Report, audit
 from veil.secrecy.placement.committee.request import demand_vector
 from veil.secrecy.placement.local import Local
+from veil.secrecy.placement.log.takeovers import transcript_of
 from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.rules.draws import places_of
 
@@ -253,7 +254,7 @@ class Auditing:
             decision = None
         if decision is None:
             return None, AuditAnswer(bound=None, transcript=None)
-        if takeover is not None:
+        if takeover is not None and transcript_of(takeover) == decision.leaf.transcript:  # a liar's leaf can name any round
             return decision.leaf, TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
         transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps)
         return decision.leaf, answer_with(bound, transcript, signed)

@@ -268,7 +268,11 @@ def _check_takeover(case: _Case) -> Result | None:
     expected = (opened.round, opened.object_id, opened.generation, opened.epoch, opened.candidates)
     if actual != expected or leaf.replica not in opened.replicas:
         return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.appended_by)
-    if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
+    shard = Shard(opened.shard)
+    term = Term(opened.term)
+    if not local.ranking.has_coordinated(coordinator, shard, term):
+        if isinstance(takeover, HomeOffer) and local.ranking.may_have_signed(coordinator, shard, term):
+            return Result("home", CheckState.MISSING, "the chain does not show whether the offer's author was a reserve")
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
     if isinstance(takeover, HomeOffer):
         return _check_own_node(case, leaf, coordinator)

@@ -138,7 +138,9 @@ async def test_a_coordinator_shows_its_round_although_another_node_appended_the_
         assert (await scene.audit(auditor))["verdict"] == "agreed"
 
 
-async def test_a_coordinator_shows_its_takeover_although_another_node_appended_the_leaf(tmp_path: Path) -> None:
+async def test_a_coordinator_shows_its_takeover_although_another_node_appended_the_leaf(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with SignedScene(tmp_path) as scene:
         coordinator = scene.coordinator
         any_signed = coordinator.transcripts.find(scene.round, "coordinator").open
@@ -146,6 +148,8 @@ async def test_a_coordinator_shows_its_takeover_although_another_node_appended_t
         scene.audits[coordinator.number]._own_bound = lambda leaf: None
         serve = coordinator.mesh._handlers[AUDIT]
         question = encode(AuditQuestion(leaf=scene.leaf))
+        assert not isinstance(read_answer(await serve(scene.others()[0].peer, question)), TakeoverAuditAnswer), "not the leaf's"
+        monkeypatch.setattr("veil.node.peers.auditing.transcript_of", lambda takeover: scene.bound.leaf.transcript)
         answer = read_answer(await serve(scene.others()[0].peer, question))
         assert answer == TakeoverAuditAnswer(bound=None, transcript=None, takeover=any_signed)
         with pytest.raises(Forbidden):
