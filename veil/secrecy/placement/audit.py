@@ -272,6 +272,8 @@ def _check_takeover(case: _Case) -> Result | None:
     term = Term(opened.term)
     if not local.ranking.has_coordinated(coordinator, shard, term):
         if isinstance(takeover, HomeOffer) and local.ranking.may_have_signed(coordinator, shard, term):
+            if (result := _check_own_node(case, leaf, coordinator)).state is not CheckState.OK:
+                return result
             return Result("home", CheckState.MISSING, "the chain does not show whether the offer's author was a reserve")
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
     if isinstance(takeover, HomeOffer):

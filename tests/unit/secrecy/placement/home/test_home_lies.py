@@ -245,20 +245,24 @@ def test_an_audit_checks_whose_the_node_is(node, sold, state):
     assert list(report.liars) == [world.peers[1]] * (state is audit.CheckState.LIE)
 
 
-@pytest.mark.parametrize(("has_reserves", "state"), [(True, audit.CheckState.MISSING), (False, audit.CheckState.LIE)])
-def test_an_audit_accuses_no_node_that_may_have_offered_as_a_reserve(has_reserves, state, monkeypatch):
+@pytest.mark.parametrize(
+    ("has_reserves", "node", "state"),
+    [(True, 3, audit.CheckState.MISSING), (True, 2, audit.CheckState.LIE), (False, 3, audit.CheckState.LIE)],
+    ids=["to the owner's node", "to a stranger's", "without reserves"],
+)
+def test_an_audit_accuses_no_node_of_an_offer_that_a_reserve_may_make(has_reserves, node, state, monkeypatch):
     world, workload = waiting(machines=2)
     local = world.nodes[0].core.local
     first_ranks = local.ranking.coordinators(shard_of(workload.id), local.ranking.term())
-    author = next(node for node in world.nodes if node.peer not in first_ranks)
-    signed = home_offer(world, workload, 3, by=author.number)
+    author = next(other for other in world.nodes if other.peer not in first_ranks)
+    signed = home_offer(world, workload, node, by=author.number)
     bound = appended(world, leaf_for(signed))
     policy = structs.replace(local.view.policy(), channel_standby=has_reserves)
     monkeypatch.setattr(local.view, "policy", lambda: policy)
     row = local.view.log_at(bound.shard, bound.sequence)
     batch = LeafBatch(shard=bound.shard, sequence=bound.sequence, leaves=(hash_of(bound.leaf),))
     report = audit.audit(local, audit.Evidence(row=row, index=0, batch=batch, bound=bound, takeover=signed))
-    assert (report.state, report.liars) == (state, () if has_reserves else (author.peer,))
+    assert (report.state, report.liars) == (state, (author.peer,) * (state is audit.CheckState.LIE))
 
 
 def test_a_node_of_the_owner_that_is_not_eligible_gets_no_key():
