@@ -235,4 +235,6 @@ def test_three_days_and_two_thousand_changes_without_a_founder(monkeypatch):
         workload = world.dice.choice(world.workloads)
         scale(world, workload, world.dice.choice(sorted({1, 2, 3, 4} - {workload.replicas})))
         skipped_s += 3 * DAY_S / changes
+    for workload in world.workloads:  # the founder's old replicas beyond the count would be the controller's to remove
+        scale(world, workload, 4)
     switch_on(world, 0)
