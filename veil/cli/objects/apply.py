@@ -1,4 +1,4 @@
-"""Implements `veil apply`, which checks every manifest here, then has the node apply each object (server-side apply)."""
+"""Implements `veil apply`, which reads the manifests, and has the node apply each object (server-side apply)."""
 
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
@@ -7,7 +7,15 @@ import click
 
 from veil.base.types import metadata_of
 from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
-from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
+from veil.cli.objects.manifests import (
+    at_its_line,
+    given_objects,
+    in_namespace,
+    manifest_options,
+    manifests_to_send,
+    to_apply,
+    with_effect,
+)
 from veil.cli.objects.public_views import print_public
 from veil.client.command_line.connection import NodeConnection, namespace_option, selector_option
 from veil.client.command_line.examples import examples
@@ -74,6 +82,12 @@ def apply(
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
     if show_public and (dry_run != "server" or prune or output == "name"):
         raise click.UsageError("--show-public needs --dry-run=server. It does not work with --prune or -o name.")
+    run = _ApplyRun(force=force_conflicts, is_dry=dry_run == "server", output=output)
+    if files and kustomize is None and dry_run == "none" and not (prune or selector):
+        with manifests_to_send(files, recursive=recursive) as manifests:
+            run.apply_all(connection, to_apply(with_effect(manifests, connection, namespace), connection, namespace), namespace)
+        return
+
     is_selected = matching(labels=selector)
     node = None if dry_run == "client" else connection
     manifests = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
@@ -87,23 +101,8 @@ def apply(
         _print_valid(applicable, output)
         return
 
-    run = _ApplyRun(force=force_conflicts, is_dry=dry_run == "server", output=output)
-    namespaced = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in applicable]
     spared = [in_namespace(manifest.obj, connection, namespace) for manifest in manifests]
-    run_batch(
-        connection,
-        independent_groups(namespaced, lambda manifest: _grouping_key(manifest.obj)),
-        run.apply,
-        run.print_result,
-        BatchAction(
-            "applying",
-            "applied",
-            _namer(namespaced),
-            again="repeat the command: objects that were applied stay unchanged",
-            tries=TRIES,
-        ),
-        needed=lambda manifest: manifest.obj["kind"] == "Namespace",
-    )
+    run.apply_all(connection, applicable, namespace)
     if prune:
         _prune(connection, spared, selector, run.dry_run_note)
 
@@ -126,7 +125,19 @@ class _ApplyRun:
         self._objects_before: dict[int, Obj | None] = {}
         """What the first try found, by the ``id`` of the manifest's object. A second try may find what the first has written."""
 
-    def apply(self, client: "BlockingClient", manifest: "GivenObject") -> _AppliedObject:
+    def apply_all(self, connection: NodeConnection, manifests: "Sequence[GivenObject]", namespace: str) -> None:
+        namespaced = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in manifests]
+        again = "repeat the command: objects that were applied stay unchanged"
+        run_batch(
+            connection,
+            independent_groups(namespaced, lambda manifest: _grouping_key(manifest.obj)),
+            self._apply,
+            self._print_result,
+            BatchAction("applying", "applied", _namer(namespaced), again=again, tries=TRIES),
+            needed=lambda manifest: manifest.obj["kind"] == "Namespace",
+        )
+
+    def _apply(self, client: "BlockingClient", manifest: "GivenObject") -> _AppliedObject:
         from veil.client.kinds import of_object
         from veil.errors import Conflict, NotSeenYet
 
@@ -147,7 +158,7 @@ class _ApplyRun:
             after = obj
         return _AppliedObject(manifest.written_as, self._objects_before.get(id(obj)), after)
 
-    def print_result(self, result: _AppliedObject) -> None:
+    def _print_result(self, result: _AppliedObject) -> None:
         name = _printed_name(result.after, result.written_as, self._output)
         if self._output in ("json", "yaml"):
             click.echo(dump(without_notes(result.after), self._output))

@@ -1,8 +1,9 @@
-"""Loads the objects that a command is given, by -f (files, directories, standard input) or -k, and checks all of them first."""
+"""Loads the objects that a command is given, by -f (files, directories, standard input) or -k, and checks them."""
 
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import chain, islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
 
@@ -19,12 +20,53 @@ if TYPE_CHECKING:
 FILES_MAX = 1000
 STDIN = "-"
 
+SOLE_MAX_BYTES = 16 << 10
+"""A larger file is checked before it is sent. It may be a long list, which would be read twice."""
+
 
 def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool = True) -> "list[GivenObject]":
     """Returns the valid objects of all manifests, namespaces first. Without ``rules`` only their schemas judge them.
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
+    return _checked(_texts(paths, recursive), rules=rules)
+
+
+@contextmanager
+def manifests_to_send(paths: Sequence[str], *, recursive: bool) -> "Iterator[list[GivenObject]]":
+    """Yields what :func:`load_manifests` returns, for a block that sends each object to a node.
+
+    The node checks a single object against its schema, and nothing can be stored half. So this process loads the validator only
+    if the block fails, to name the line of each error. Loading it is slower than reading the file.
+    """
+    texts = _texts(paths, recursive)
+    first = list(islice(texts, 2))
+    sole = _sole_object(*first[0]) if len(first) == 1 else None
+    if sole is None:
+        yield _checked(chain(first, texts))
+        return
+    try:
+        yield [sole]
+    except Exception:
+        _checked(first)
+        raise
+
+
+def _sole_object(name: str, text: bytes) -> "GivenObject | None":
+    """Returns the file's object, if it has only one that is sent without a warning."""
+    from veil.model.manifest.dialects import read_otherwise
+    from veil.model.manifest.parse import GIVEN_FILE
+    from veil.model.manifest.validation.validate import read_unchecked
+
+    if len(text) > SOLE_MAX_BYTES or b"\n---" in text:
+        return None
+    sole = read_unchecked(text, name, limits=GIVEN_FILE)
+    if sole is None or sole.obj["kind"] == "PodDisruptionBudget" or any(read_otherwise(text, name)):
+        return None
+    return sole
+
+
+def _checked(texts: Iterable[tuple[str, bytes]], *, rules: bool = True) -> "list[GivenObject]":
     from veil.model.manifest.dialects import read_otherwise
     from veil.model.manifest.parse import GIVEN_FILE
     from veil.model.manifest.schemas import APPLIED_KINDS
@@ -33,7 +75,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
     objects: list[GivenObject] = []
     errors: list[FieldError] = []
     hint = ""
-    for name, text in _texts(paths, recursive):
+    for name, text in texts:
         try:
             objects += read_given(text, name, kinds=APPLIED_KINDS, left_out=print_warning, rules=rules, limits=GIVEN_FILE)
             for difference in read_otherwise(text, name):

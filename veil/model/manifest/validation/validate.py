@@ -20,6 +20,7 @@ from veil.model.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.model.manifest.kubernetes.shared_names import written_as
 from veil.model.manifest.parse import ANY_FILE, FileLimits, load
 from veil.model.manifest.schemas import (
+    ANCHORED_KINDS,
     API_VERSION,
     DEFAULT_NAMESPACE,
     KINDS,
@@ -38,6 +39,9 @@ from veil.model.manifest.values.whole_figures import with_whole_figures
 
 ERRORS_MAX = 50
 """How many errors of one file are reported."""
+
+_PLAIN_FIELDS = {"apiVersion", "kind", "metadata", "spec"}
+_PLAIN_METADATA = {"name", "namespace", "labels", "annotations"}
 
 _INSTEAD = {
     "ReplicaSet": "write a Deployment",
@@ -173,6 +177,31 @@ def read_given(
     return objects
 
 
+def read_unchecked(text: bytes, file: str, *, limits: FileLimits) -> GivenObject | None:
+    """Returns a manifest's only object without a look at its schema, which a node has to do then.
+
+    Returns None if :func:`read_given` has anything else to say of the manifest.
+    """
+    try:
+        (located,) = (item for document in load(text, file, limits=limits) for item in document.listed())
+        obj = _in_our_form(located).value
+        if not _is_all_checked_by_node(obj) or why_needless(located.value):
+            return None
+        if verdicts_on(located, has_pods=True) or any(broken_rules(obj, in_file=True)):
+            return None
+        return GivenObject(obj, file, located.line_of(()), written_as(_kind_of(located), obj))
+    except Exception:  # noqa: BLE001 - the rules rely on the schema, so they fail in any way on an object that breaks it
+        return None
+
+
+def _is_all_checked_by_node(obj: Obj) -> bool:
+    """True if the object has only fields that a node checks. A node ignores the others, but a file with them has to fail."""
+    metadata = obj["metadata"]
+    if obj.keys() != _PLAIN_FIELDS or not metadata.keys() <= _PLAIN_METADATA:
+        return False
+    return obj["apiVersion"] == API_VERSION and obj["kind"] in ANCHORED_KINDS and bool(metadata["name"])
+
+
 def _hint(faulty: Iterable[object]) -> str:
     """Names `veil explain` for each known kind among the kinds of the objects that have errors."""
     known = (*KINDS, *(form.kind for form in FORMS))
@@ -189,7 +218,7 @@ def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = Tr
     kind = _kind_of(located)  # as the user wrote it
     if kind in ROLE_KINDS and kind in kinds:
         return read_role(located)
-    located = in_our_form(replace(located, value=with_whole_figures(_without_nulls(located.value))))
+    located = _in_our_form(located)
     errors = list(_errors(located, kinds, rules=rules))
     if errors:
         errors = sorted(dict.fromkeys(errors), key=lambda error: error.line)
@@ -214,6 +243,10 @@ def validate_and_judge(
         if refusals := [verdict.remark for verdict in verdicts if verdict.effect is Effect.REFUSED]:
             raise ManifestInvalid(refusals) from None
         raise
+
+
+def _in_our_form(located: Located) -> Located:
+    return in_our_form(replace(located, value=with_whole_figures(_without_nulls(located.value))))
 
 
 def _without_nulls(value: Any) -> Any:
