@@ -11,9 +11,12 @@ grows:
 - After a write of a Service, a node writes all names of its namespaces for the carrier again (0.9 MB at 10,000 objects), at most
   once a second.
 - A NetworkPolicy that selects only by ``matchExpressions``, or names a port for all pods, is compared with every Workload.
-- Every 15 s a node checks the demands and copies of all objects, and every 2 s the keys and restrictions of all namespaces.
-- Each replica is renewed every few seconds, also a finished one.
-- The gate checks all claims every ten minutes, and loops look at all workloads every five. Both also do so in each new term, and
+- A node counts the orders of all its workloads once a minute, and before it asks a lender for hours.
+- A node checks the demands and copies of all objects when a member's state changes, and the references of all workloads after a
+  write of a claim.
+- Every 10 s a node looks at all Namespaces and claims, and for the batches of the 64 newest appends of each shard.
+- Each replica is renewed every few seconds, and a finished one half as often.
+- The gate checks all claims every ten minutes, and loops look at all objects every five. Both also do so in each new term, and
   after a change of a node, a Namespace, an account or the policy.
 
 Each of N nodes keeps N - 1 connections. Each change of a replica makes nodes hash or decode the whole answer about names, which

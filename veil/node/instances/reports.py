@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from veil.base.bounded_dict import BoundedDict
 from veil.base.identity import peer_id_text
 from veil.base.types import Clock, Digest, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
-from veil.model.manifest.ending import WorkOutcome
 from veil.model.manifest.kubernetes.once import is_once
 from veil.model.manifest.kubernetes.pods import is_bare
 from veil.model.manifest.kubernetes.task_pools import is_task
@@ -57,6 +56,7 @@ from veil.secrecy.objects.metadata.notes import with_pod_notes
 from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.log.takeovers import has_no_round
 from veil.secrecy.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
+from veil.secrecy.placement.rules.eligibility import find_workload
 from veil.secrecy.placement.settings import LAN, PlacementSettings
 
 log = logging.getLogger(__name__)
@@ -207,6 +207,8 @@ class InstanceReports:
         If the workload is not here yet, only the status of a replica without a node is kept for later.
         """
         (workload_id, generation, replica) = key
+        if status.phase == "Pending" and self._cannot_wait(key):
+            return None
         details_before = self._details.pop(key, None)
         self._early_reports.pop(key, None)
         if details is not None:
@@ -232,6 +234,16 @@ class InstanceReports:
                 self._early_reports[key] = status, self._clock.monotonic_s()
             self.on_unshown(key, status)
         return None
+
+    def _cannot_wait(self, key: ReplicaKey) -> bool:
+        """True if the chain says that the replica's work is over, and no Instance shows it as unfinished.
+
+        A node that has restarted says Pending at first. The controller would then remove the Instance, and with it the logs.
+        """
+        if not self._is_over(key.object_id, key.generation):
+            return False
+        instance = self._find(*key)
+        return instance is None or observed_of(instance).has_ended
 
     def _once_pod(self, instance: Obj) -> Obj | None:
         """Returns the Pod with ``once`` whose present Instance this is, on its home nodes (:mod:`veil.node.instances.once`)."""
@@ -468,6 +480,8 @@ class InstanceReports:
             if (pod := self._once_pod(obj)) is not None:
                 self._lose_once(obj, pod, silent_s)
                 continue
+            if observed_of(obj).has_ended and self._is_over(workload_id, obj["spec"]["generation"]) and hears(workload_id):
+                continue  # a finished Pod outlasts its node's absence, as in Kubernetes
             if coordinates(workload_id):
                 if silent_s > self._lease_s and self._is_stranded(workload_id, obj):
                     self._show_lost(obj, workload_id)
@@ -552,8 +566,12 @@ class InstanceReports:
             return False
         if row.template_generation != spec["generation"] or spec["replica"] >= envelope.replicas:
             return False
-        record = envelope.steering.ended
-        return record is None or not WorkOutcome(*record).covers(spec["generation"], envelope.replicas)
+        return not self._is_over(workload_id, spec["generation"])
+
+    def _is_over(self, workload_id: ObjectId, generation: int) -> bool:
+        """True if the chain has the end of the work, and ``generation`` is that of its present template."""
+        workload = find_workload(self._view, workload_id)
+        return workload is not None and workload.generation == generation and workload.has_ended
 
     def _find(self, workload_id: ObjectId, generation: Generation, replica: int) -> Obj | None:
         """Finds an Instance by its name; where the workload's envelope is gone already, by its workload's ID."""

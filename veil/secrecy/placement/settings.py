@@ -58,6 +58,12 @@ CLOCKS_APART_MAX_S = 60
 ANSWER_MAX_S = 2.0
 """How long a renewal waits for its answer. So every answer belongs to a renewal that is at most this old."""
 
+QUIET_RENEWALS_MAX = 2
+"""After how many ``renew_s`` a holder repeats an unchanged record at the latest.
+
+A lease then still outlasts one lost renewal, and a node that has just started hears the holder within three ``renew_s``.
+"""
+
 SILENT_LEASES = 3
 """How many leases may pass without a renewal before a node that SWIM holds alive is given up.
 
@@ -214,8 +220,7 @@ PRESETS = {"dev": DEV, "lan": LAN, "wan": LAN}
 
 
 def for_small_member(settings: PlacementSettings) -> PlacementSettings:
-    """Returns the settings of a node that pays for each byte. Its line shows when a status changes, and when it is a candidate.
-
-    A lease still outlasts one lost renewal, and a node that has just started still hears this one within three ``renew_s``.
-    """
-    return replace(settings, quiet_renewals=2, status_min_bytes=128, renew_on_change=True, start_beats=(), cover_tick_s=0)
+    """Returns the settings of a node that pays for each byte. Its line shows changes of status, and when it is a candidate."""
+    return replace(
+        settings, quiet_renewals=QUIET_RENEWALS_MAX, status_min_bytes=128, renew_on_change=True, start_beats=(), cover_tick_s=0
+    )

@@ -58,7 +58,7 @@ from veil.secrecy.placement.effects import Effects, ReplicaGone
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.leaves import key_of
 from veil.secrecy.placement.ports import WantedReplica
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, is_over
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.site_refusals import SiteRefusals
 from veil.secrecy.placement.trials import TrialAnswers
@@ -258,7 +258,8 @@ class Coordinator:
     def _end_expired_leases(self) -> Effects:
         effects: Effects = []
         for key in self.leases.drop_expired():
-            if self.shards.is_acting(shard_of(key.object_id)):  # a node that does not act may simply get no renewals
+            is_acting = self.shards.is_acting(shard_of(key.object_id))  # a node that does not act may simply get no renewals
+            if is_acting and not is_over(self.local.view, key.object_id):
                 effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
         return effects
 

@@ -66,6 +66,12 @@ def find_workload(view: ClusterView, object_id: ObjectId) -> AnchoredWorkload | 
     return AnchoredWorkload(object_id, envelope, row.template_generation, row.owner, row.template_block, row.template_block_hash)
 
 
+def is_over(view: ClusterView, object_id: ObjectId) -> bool:
+    """True if the chain says that the workload's work is over."""
+    workload = find_workload(view, object_id)
+    return workload is not None and workload.has_ended
+
+
 def runs_once(view: ClusterView, object_id: ObjectId) -> bool:
     """True if a replica of the workload that may have begun gets no second node."""
     workload = find_workload(view, object_id)

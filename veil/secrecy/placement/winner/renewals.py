@@ -25,7 +25,8 @@ from veil.secrecy.placement.gate.claims import is_proven
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import PROOFS_REMEMBERED
-from veil.secrecy.placement.settings import SILENT_LEASES
+from veil.secrecy.placement.rules.eligibility import is_over
+from veil.secrecy.placement.settings import QUIET_RENEWALS_MAX, SILENT_LEASES
 from veil.secrecy.placement.winner.endorsements import claim_of
 from veil.secrecy.placement.winner.outlines import outline_of
 
@@ -180,6 +181,8 @@ class RenewalSchedule:
         for until_s, period_s in settings.start_beats:
             if age_s < until_s:
                 return period_s
+        if is_quiet and self.has_finished(key) and is_over(self.local.view, key.object_id):
+            return settings.renew_s * QUIET_RENEWALS_MAX  # the line reveals nothing by that: the end is on the chain
         return settings.renew_s * (settings.quiet_renewals if is_quiet else 1)
 
     def _next_s(self, period_s: float) -> float:

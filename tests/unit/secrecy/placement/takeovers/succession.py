@@ -57,6 +57,20 @@ class SuccessionWorld(FencedWorld):
             )
         return workload
 
+    def record_end(self, workload):
+        """Puts on the chain that all replicas of the present template have succeeded."""
+        row, demand = self.rows[workload.id]
+        envelope = read_envelope(row.envelope)
+        steering = msgspec.structs.replace(
+            envelope.steering, ended=(row.template_generation, envelope.replicas, "AllSucceeded", 9)
+        )
+        self.rows[workload.id] = (
+            replace(row, envelope=encode_envelope(msgspec.structs.replace(envelope, steering=steering))),
+            demand,
+        )
+        for node in self.nodes:
+            self.let_read(node)
+
     def prepare(self, node):
         self.let_read(node)
         super().prepare(node)

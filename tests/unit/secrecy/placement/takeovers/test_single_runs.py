@@ -63,8 +63,8 @@ def test_an_evicted_one_is_placed_again_unless_it_has_begun(has_begun):
 @pytest.mark.parametrize(("once", "state"), [(True, "bound"), (False, "superseded")])
 def test_a_finished_pod_with_once_keeps_its_binding_and_so_its_logs(once, state):
     world = SuccessionWorld(nodes=5)
-    steering = Steering(once=True, parallelism=1, ended=(1, 1, "AllSucceeded", 9))
-    world.settle(workload := world.anchor("task", 1, fields={"steering": steering}))
+    world.settle(workload := world.anchor("task", 1, fields={"steering": Steering(once=True)}))
+    world.record_end(workload)
     ((key, (number, _)),) = world.places(workload).items()
     holdings = world.nodes[number].core.holdings
     holdings._put(key, replace(holdings.get(key), template=encode(Body(spec={"template": {"once": once}}))))

@@ -89,8 +89,8 @@ class ReplicaSelection:
         return idle[: max(0, self._missing_count(workload) - under_way_count)]
 
     def _is_to_run(self, key: ReplicaKey, workload: AnchoredWorkload) -> bool:
-        """True if the workload asks for a replica of this number, and the replica has not had its only run."""
-        return key.replica < workload.envelope.replicas and not self._conditions.has_ended(key)
+        """True if the workload asks for a replica of this number, and neither the work nor the replica's only run is over."""
+        return key.replica < workload.envelope.replicas and not workload.has_ended and not self._conditions.has_ended(key)
 
     def _missing_count(self, workload: AnchoredWorkload) -> int:
         return workload.envelope.replicas - len(self._leases.staying_replicas(workload))
