@@ -33,13 +33,14 @@ from veil.model.wire.peers.audits import (
     answer_with,
     read_answer,
 )
-from veil.model.wire.placement.rounds import Bound, Leaf, LeafBatch, Transcript, read_bound
+from veil.model.wire.placement.rounds import Bound, Countersigned, Leaf, LeafBatch, Transcript, read_bound
 from veil.secrecy.access.access import Access
 from veil.secrecy.access.table import Content, Party
-from veil.secrecy.placement.audit import CheckState, Evidence, Report, audit
+from veil.secrecy.placement.audit import CheckState, Evidence, Report, audit, is_proof_for
 from veil.secrecy.placement.committee.request import demand_vector
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.log.takeovers import transcript_of
+from veil.secrecy.placement.log.bindings import is_signed
+from veil.secrecy.placement.log.records import has_digest_in, is_of_other_round, is_takeover_of, is_transcript_of
 from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.rules.draws import places_of
 
@@ -101,7 +102,7 @@ class Auditing:
         transcripts: dict[Role, Transcript] = {}
         if bound is not None:
             for role in _ROLES:
-                if (transcript := self._transcripts.find(RoundId(bound.leaf.round), role)) is not None:
+                if (transcript := self._own_transcript(bound.leaf, role)) is not None:
                     transcripts[role] = transcript
         if bound is None:
             raise NotFound(f"this node has no record of placement {name}", hint="ask the node that coordinated or runs it")
@@ -149,7 +150,7 @@ class Auditing:
             fields |= await self._collect_records(row, leaf, gaps)
             fields["verified"] = await self._verify_on_chain(row, batch, index, gaps) if ask_contract else None
         bound: Bound | None = fields.get("bound")
-        member = self._find_transcript(RoundId(bound.leaf.round), "member", gaps) if bound is not None else None
+        member = self._find_transcript(bound.leaf, "member", gaps) if bound is not None else None
         in_committee = self._local.epoch is not None and self._local.peer in self._local.epoch.key_epoch.committee
         evaluation = await self._evaluate_again(member, gaps) if member is not None else None
         return Evidence(
@@ -177,26 +178,40 @@ class Auditing:
     async def _collect_records(self, row: LogRow, leaf: Digest, gaps: dict[str, str]) -> dict[str, Any]:
         """Returns the leaf and the coordinator's transcript, as fields of Evidence.
 
-        It looks on this node first, then asks the appender's nodes, and then all other live members.
+        It looks on this node first, then asks the appender's nodes, and then all other live members. A record that does not
+        belong to the leaf counts only if no node has one that does, so that it hides nothing and its supplier can be named.
         """
         answers = [(self._local.peer, self._own_records(leaf, gaps)[1])]
         appenders = {node.peer for node in self._local.view.nodes() if node.confirmed_operator == row.sender}
         alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE]
         others = [peer for peer in alive if peer != self._local.peer]
         for group in ([peer for peer in others if peer in appenders], [peer for peer in others if peer not in appenders]):
-            if any(answer.bound for _, answer in answers) and any(_has_transcript_or_takeover(answer) for _, answer in answers):
+            fitting = self._fitting_records(answers, row, leaf)
+            if "bound" in fitting and fitting.keys() & {"coordinator", "takeover"}:
                 break
             answers += await self._ask(group, leaf)
+        return _first_records(answers) | self._fitting_records(answers, row, leaf)
+
+    def _fitting_records(self, answers: Sequence[tuple[PeerId, AuditAnswer]], row: LogRow, digest: Digest) -> dict[str, Any]:
+        """Returns the first record of each kind that belongs to the leaf, as fields of Evidence."""
         fields: dict[str, Any] = {}
         for peer, answer in answers:
-            if answer.bound is not None and "bound" not in fields:
-                fields |= {"bound": answer.bound, "bound_from": peer}
-            if answer.transcript is not None and "coordinator" not in fields:
-                fields |= {"coordinator": answer.transcript, "coordinator_from": peer}
-            if isinstance(answer, TakeoverAuditAnswer) and "takeover" not in fields:
+            if answer.bound is not None and leaf_hash(answer.bound.leaf) == digest and is_proof_for(answer.bound, row):
+                fields = {"bound": answer.bound, "bound_from": peer}
+                break
+        if not fields:
+            return fields
+        leaf = fields["bound"].leaf
+        cluster = self._local.cluster
+        for peer, answer in reversed(answers):
+            kept = answer.transcript
+            if kept is not None and kept.open.signer == peer and is_transcript_of(kept, leaf, cluster):
+                fields |= {"coordinator": kept, "coordinator_from": peer}
+            if isinstance(answer, TakeoverAuditAnswer) and is_takeover_of(answer.takeover, leaf, cluster):
                 fields |= {"takeover": answer.takeover, "takeover_from": peer}
-            if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) and answer.signed is not None:
-                fields |= {"signed": answer.signed}
+            signed = _signed_in(answer)
+            if signed is not None and signed.leaf == leaf and is_signed(self._local, signed):
+                fields |= {"signed": signed}
         return fields
 
     async def _ask(self, peers: Sequence[PeerId], leaf: Digest) -> list[tuple[PeerId, AuditAnswer]]:
@@ -254,14 +269,24 @@ class Auditing:
             decision = None
         if decision is None:
             return None, AuditAnswer(bound=None, transcript=None)
-        if takeover is not None and transcript_of(takeover) == decision.leaf.transcript:  # a liar's leaf can name any round
+        if takeover is not None and is_takeover_of(takeover, decision.leaf, self._local.cluster):
             return decision.leaf, TakeoverAuditAnswer(bound=bound, transcript=None, takeover=takeover)
-        transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps)
+        transcript = self._find_transcript(decision.leaf, "coordinator", gaps)
         return decision.leaf, answer_with(bound, transcript, signed)
 
-    def _find_transcript(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
+    def _own_transcript(self, leaf: Leaf, role: Role) -> Transcript | None:
+        """Returns this node's transcript of the leaf's round. Raises DigestMismatch.
+
+        A member's own evaluation may differ from the one that the leaf names, and an audit has to show that.
+        """
+        transcript = self._transcripts.find(RoundId(leaf.round), role)
+        if transcript is None or is_of_other_round(transcript, leaf, self._local.cluster):
+            return None
+        return transcript if role == "member" or has_digest_in(transcript, leaf) else None
+
+    def _find_transcript(self, leaf: Leaf, role: Role, gaps: dict[str, str]) -> Transcript | None:
         try:
-            return self._transcripts.find(round, role)
+            return self._own_transcript(leaf, role)
         except VeilError as error:
             log.error("%s", error.message)
             gaps[role] = error.message
@@ -334,8 +359,23 @@ class Auditing:
 _ROLES: tuple[Role, ...] = ("coordinator", "member")
 
 
-def _has_transcript_or_takeover(answer: AuditAnswer) -> bool:
-    return answer.transcript is not None or isinstance(answer, TakeoverAuditAnswer)
+def _first_records(answers: Sequence[tuple[PeerId, AuditAnswer]]) -> dict[str, Any]:
+    """Returns the first record of each kind, unchecked, as fields of Evidence."""
+    fields: dict[str, Any] = {}
+    for peer, answer in reversed(answers):
+        if answer.bound is not None:
+            fields |= {"bound": answer.bound, "bound_from": peer}
+        if answer.transcript is not None:
+            fields |= {"coordinator": answer.transcript, "coordinator_from": peer}
+        if isinstance(answer, TakeoverAuditAnswer):
+            fields |= {"takeover": answer.takeover, "takeover_from": peer}
+        if (signed := _signed_in(answer)) is not None:
+            fields |= {"signed": signed}
+    return fields
+
+
+def _signed_in(answer: AuditAnswer) -> Countersigned | None:
+    return answer.signed if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) else None
 
 
 def _index_of(leaf: str, row: LogRow, batch: LeafBatch) -> int:

@@ -9,7 +9,7 @@ hand; ``skipped`` that this node is not one that can check it.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from veil.base.types import Digest, ObjectId, PeerId, Shard, Term, namespace_of
@@ -38,11 +38,12 @@ from veil.model.wire.placement.rounds import (
     Transcript,
     transcript_root,
 )
+from veil.model.wire.placement.takeovers import Takeover
 from veil.model.wire.signed import Signed, open_signed
 from veil.secrecy.fhe.ports import Opened
 from veil.secrecy.placement.committee.exclusions import read_exclusions
 from veil.secrecy.placement.local import Local
-from veil.secrecy.placement.log import takeovers
+from veil.secrecy.placement.log import records, takeovers
 from veil.secrecy.placement.log.bindings import is_signed
 from veil.secrecy.placement.log.leaves import leaf_is_appended, proves
 from veil.secrecy.placement.messages import read_commits, read_round
@@ -150,8 +151,15 @@ class _Case:
 
     @property
     def responsible_nodes(self) -> tuple[PeerId, ...]:
-        """Returns the nodes that answer for the decision: the leaf's signers if it has any, else its appender."""
-        return self.signed_by or self.appended_by
+        """Returns the nodes that answer for the decision: the leaf's signers if it has any, else its appender.
+
+        With a state channel a node also appends what others have signed. So there it answers only if it has supplied the
+        transcript itself, and without signatures.
+        """
+        evidence = self.evidence
+        is_appenders_own = evidence.signed is None and evidence.coordinator_from in self.appended_by
+        may_be_signed = self.local.view.policy().has_channel and not is_appenders_own
+        return self.signed_by or (() if may_be_signed else self.appended_by)
 
     @property
     def signed_by(self) -> tuple[PeerId, ...]:
@@ -174,9 +182,26 @@ _Check = Callable[[_Case], Result | None]
 def audit(local: Local, evidence: Evidence) -> Report:
     """Runs all checks in order. Raises nothing for evidence of whatever kind."""
     case = _Case(local, evidence)
-    is_takeover = evidence.takeover is not None and case.transcript is None  # no node's answer may hide a round
-    checks = (*_LEAF_CHECKS, *((_check_takeover,) if is_takeover else _ROUND_CHECKS))
-    return Report(tuple(result for check in checks if (result := check(case)) is not None))
+    results = [check(case) for check in _LEAF_CHECKS]
+    if case.leaf is not None:
+        case.evidence = _without_other_rounds(local, evidence, case.leaf)
+        takeover = evidence.takeover
+        is_named = takeover is not None and takeovers.transcript_of(takeover) == case.leaf.transcript
+        is_takeover = is_named or (takeover is not None and case.transcript is None)  # no node's answer may hide a round
+    else:
+        is_takeover = evidence.takeover is not None
+    results += [check(case) for check in ((_check_takeover,) if is_takeover else _ROUND_CHECKS)]
+    return Report(tuple(result for result in results if result is not None))
+
+
+def _without_other_rounds(local: Local, evidence: Evidence, leaf: Leaf) -> Evidence:
+    """Returns the evidence without the transcripts of other rounds. One that the leaf names stays: it proves the leaf false."""
+    kept = evidence.coordinator
+    if kept is not None and records.is_of_other_round(kept, leaf, local.cluster) and not records.has_digest_in(kept, leaf):
+        evidence = replace(evidence, coordinator=None, coordinator_from=None)
+    if evidence.member is not None and records.is_of_other_round(evidence.member, leaf, local.cluster):
+        evidence = replace(evidence, member=None, evaluation=None)
+    return evidence
 
 
 # the leaf and the log
@@ -229,17 +254,21 @@ def _check_leaf(case: _Case) -> Result | None:
         return None
     if bound is None:
         return _missing_result(case, "leaf", "bound", "no reachable node knows what the leaf stands for")
-    is_same_append = (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root)
-    if is_same_append and leaf_hash(bound.leaf) == batch.leaves[case.evidence.index] and proves(bound):
-        case.leaf = bound.leaf
-        return Result("leaf", CheckState.OK, "its Merkle proof leads to the root on chain")
-    source = (case.evidence.bound_from,) if case.evidence.bound_from else ()
-    return Result(
-        "leaf",
-        CheckState.LIE,
-        "the leaf that was returned is not the one on chain, or its proof does not lead to the root",
-        source,
-    )
+    if leaf_hash(bound.leaf) != batch.leaves[case.evidence.index] or not proves(bound):
+        source = (case.evidence.bound_from,) if case.evidence.bound_from else ()
+        message = "the leaf that was returned is not the one on chain, or its proof does not lead to the root"
+        return Result("leaf", CheckState.LIE, message, source)
+    if shard_of(ObjectId(bound.leaf.object_id)) != row.shard:
+        return Result("leaf", CheckState.LIE, "the leaf is of a workload of another shard", case.appended_by)
+    if not is_proof_for(bound, row):  # any coordinator can append a leaf's hash again
+        return Result("leaf", CheckState.MISSING, f"the leaf is known only from append {bound.shard}-{bound.sequence}")
+    case.leaf = bound.leaf
+    return Result("leaf", CheckState.OK, "its Merkle proof leads to the root on chain")
+
+
+def is_proof_for(bound: Bound, row: LogRow) -> bool:
+    """True if ``bound`` shows its leaf in this very append."""
+    return (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root) and proves(bound)
 
 
 # a takeover
@@ -256,33 +285,46 @@ def _check_takeover(case: _Case) -> Result | None:
     if signed is None or leaf is None:
         return None
     source = (case.evidence.takeover_from,) if case.evidence.takeover_from else ()
-    if takeovers.transcript_of(signed) != leaf.transcript:
-        return Result("takeover", CheckState.LIE, "the leaf names another takeover than the one that was returned", source)
+    digest = takeovers.transcript_of(signed)
+    if digest != leaf.transcript:
+        message = "the leaf names another takeover than the one that was returned"
+        if digest.startswith(leaf.round):  # nodes of 0.9.0 answer by the round's ID alone
+            return Result("takeover", CheckState.MISSING, message)
+        return Result("takeover", CheckState.LIE, message, source)
     try:
         takeover, opened = takeovers.read_takeover(signed, local.cluster)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("takeover", CheckState.LIE, f"the takeover is invalid: {error.message}", case.appended_by)
+        return Result("takeover", CheckState.LIE, f"the takeover is invalid: {error.message}", case.responsible_nodes)
     coordinator = PeerId(signed.signer)
     case.coordinator = coordinator
-    actual = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch, (leaf.peer,))
-    expected = (opened.round, opened.object_id, opened.generation, opened.epoch, opened.candidates)
-    if actual != expected or leaf.replica not in opened.replicas:
-        return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.appended_by)
-    shard = Shard(opened.shard)
-    term = Term(opened.term)
-    if not local.ranking.has_coordinated(coordinator, shard, term):
-        if isinstance(takeover, HomeOffer) and local.ranking.may_have_signed(coordinator, shard, term):
-            if (result := _check_own_node(case, leaf, coordinator)).state is not CheckState.OK:
-                return result
-            return Result("home", CheckState.MISSING, "the chain does not show whether the offer's author was a reserve")
-        return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
+    if not records.is_opening_of(opened, leaf) or leaf.peer not in opened.candidates or leaf.replica not in opened.replicas:
+        return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.responsible_nodes)
     if isinstance(takeover, HomeOffer):
-        return _check_own_node(case, leaf, coordinator)
-    place = takeover.places[opened.replicas.index(leaf.replica)]
-    if not leaf_is_appended(local, place) or namespace_of(place.leaf.object_id) != namespace_of(leaf.object_id):
-        return Result("takeover", CheckState.LIE, "the place is not in the log, or is of another namespace", (coordinator,))
+        ground = _check_own_node(case, leaf, coordinator)
+    else:
+        ground = _check_place(case, leaf, takeover, coordinator)
+    if ground.state is CheckState.LIE or local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
+        return ground
+    return _unranked_result(case, ground.check, opened, coordinator)
+
+
+def _unranked_result(case: _Case, check: str, opened: Open, author: PeerId) -> Result:
+    """Judges an author that was not among the first ranks. The chain shows neither past standstills nor their reserves."""
+    if opened.term > case.local.ranking.term():
+        return Result(check, CheckState.LIE, "its author signed for a term that has not begun", (author,))
+    message = "its author was not among the first ranks, and the chain does not show whether it was a reserve"
+    return Result(check, CheckState.MISSING, message)
+
+
+def _check_place(case: _Case, leaf: Leaf, takeover: Takeover, coordinator: PeerId) -> Result:
+    """Checks that the place is in the log, and was left to the leaf's workload."""
+    place = takeover.places[takeover.replicas.index(leaf.replica)]
+    if not proves(place) or namespace_of(place.leaf.object_id) != namespace_of(leaf.object_id):
+        return Result("takeover", CheckState.LIE, "the place has no valid proof, or is of another namespace", (coordinator,))
+    if not leaf_is_appended(case.local, place):  # a reorg may have removed it since
+        return Result("takeover", CheckState.MISSING, f"the log does not have the place of append {place.shard}-{place.sequence}")
     message = f"it took over its node's place of append {place.shard}-{place.sequence}, without a decision"
-    if not takeovers.is_left_to(local.view, place, ObjectId(leaf.object_id)):  # its owner may have changed or deleted it since
+    if not takeovers.is_left_to(case.local.view, place, ObjectId(leaf.object_id)):  # its owner may have changed it since
         return Result("takeover", CheckState.SKIPPED, f"{message}; the chain does not show now that the place was left to it")
     return Result("takeover", CheckState.OK, message)
 
@@ -325,16 +367,20 @@ def _check_opening(case: _Case) -> Result | None:
         return Result("opening", CheckState.LIE, f"opening or inputs are forged: {error.message}", case.kept_by)
     if case.evidence.coordinator is not None and case.evidence.coordinator_from != transcript.open.signer:
         return Result("opening", CheckState.MISSING, "the transcript came from a node other than the round's coordinator")
+    if not records.is_opening_of(opened, case.leaf):
+        return Result(
+            "named", CheckState.LIE, "the leaf names the transcript of another round or workload", case.responsible_nodes
+        )
     coordinator = PeerId(transcript.open.signer)
     shard = Shard(opened.shard)
     term = Term(opened.term)
     term_members = local.view.term_members(term)
     is_ranked = coordinator in local.ranking.coordinators(shard, term) if term_members else _is_proven(local, coordinator)
     is_ranked = is_ranked or coordinator in case.signed_by  # a reserve
-    if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not is_ranked:
-        return Result(
-            "opening", CheckState.LIE, "the node that opened the round is not among the first ranks of its shard", (coordinator,)
-        )
+    if shard != shard_of(ObjectId(opened.object_id)):
+        return Result("opening", CheckState.LIE, "the round was opened in another shard than its workload's", (coordinator,))
+    if not is_ranked:
+        return _unranked_result(case, "opening", opened, coordinator)
     case.opened = opened
     case.inputs = inputs
     case.coordinator = coordinator
@@ -385,6 +431,8 @@ def _check_same_messages(case: _Case) -> Result | None:
     own = case.evidence.member
     if kept is None or own is None or case.coordinator is None:
         return None
+    if kept.open.signer != own.open.signer:
+        return Result("one story", CheckState.MISSING, "this member took part in another coordinator's round with that ID")
     if (kept.open, kept.inputs, kept.exclusions) == (own.open, own.inputs, own.exclusions):
         return Result("one story", CheckState.OK, "this member was sent the same opening, inputs and reasons")
     try:
@@ -403,19 +451,13 @@ def _check_leaf_names_round(case: _Case) -> Result | None:
     leaf = case.leaf
     if opened is None or transcript is None or leaf is None or case.coordinator is None:
         return None
-    same = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch) == (
-        opened.round,
-        opened.object_id,
-        opened.generation,
-        opened.epoch,
-    )
-    if not same or leaf.replica not in opened.replicas or leaf.peer not in opened.candidates:
-        return Result("named", CheckState.LIE, "the leaf is of another round, workload or candidate", case.responsible_nodes)
-    if transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation)) != leaf.transcript:
+    if not records.has_digest_in(transcript, leaf):
         message = "the leaf names another opening, other inputs or another evaluation than the transcript"
         is_certain = case.evidence.coordinator is not None or transcript.evaluation == case.evidence.evaluation
         is_responsible = case.coordinator in case.responsible_nodes
         return Result("named", CheckState.LIE, message, (case.coordinator,) if is_certain and is_responsible else ())
+    if leaf.replica not in opened.replicas or leaf.peer not in opened.candidates:
+        return Result("named", CheckState.LIE, "the leaf is of another replica or candidate", case.responsible_nodes)
     return Result("named", CheckState.OK, "the leaf names exactly this opening, these inputs and this evaluation")
 
 
@@ -489,6 +531,8 @@ def _check_decision(case: _Case) -> Result | None:
     leaf = case.leaf
     if not case.partials or transcript is None or opened is None or parts is None or leaf is None or case.coordinator is None:
         return None
+    if not records.has_digest_in(transcript, leaf):  # another decision says nothing about this leaf's winner
+        return None
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
     read = _open_winners_mark if parts.key_epoch.seals_marks else _open_whole_result
     try:
@@ -520,7 +564,8 @@ def _open_winners_mark(case: _Case, parts: EpochParts, transcript: Transcript, o
     marks = transcript.shown if isinstance(transcript, MarkTranscript) else ()
     mark = next((mark for mark in marks if mark.candidate == winner), None)
     if mark is None:
-        return Result("decision", CheckState.LIE, "the coordinator has no mark of the winner", case.kept_by)
+        liars = tuple(peer for peer in case.kept_by if peer in case.responsible_nodes)  # another node may have made the leaf up
+        return Result("decision", CheckState.LIE, "the coordinator has no mark of the winner", liars)
     try:
         name, partials = read_parts(case.local.cluster, parts.key_epoch, mark.parts)
     except Untrusted as error:

@@ -15,9 +15,11 @@ from veil.errors import ChainUnavailable, Forbidden, InvalidInput, MeshUnavailab
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.merkle import is_in, leaf_hash
 from veil.model.wire.peers.audits import AuditAnswer, AuditQuestion, TakeoverAuditAnswer, read_answer
-from veil.model.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.model.wire.placement.home import HomeOffer
+from veil.model.wire.placement.rounds import Bound, Leaf, LeafBatch, Transcript, read_bound
 from veil.node.peers.auditing import AUDIT, Auditing, parse_name
 from veil.secrecy.access.access import Access
+from veil.secrecy.placement.log.takeovers import transcript_of
 from veil.secrecy.placement.rules.ranking import shard_of
 
 pytestmark = pytest.mark.looptime
@@ -138,29 +140,65 @@ async def test_a_coordinator_shows_its_round_although_another_node_appended_the_
         assert (await scene.audit(auditor))["verdict"] == "agreed"
 
 
-async def test_a_coordinator_shows_its_takeover_although_another_node_appended_the_leaf(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def keep_signed(scene: Scene, leaf: Leaf) -> bytes:
+    """Gives the coordinator a leaf that two coordinators have signed, and returns the question about it."""
+    transcripts = scene.coordinator.transcripts
+    transcripts.keep_leaf(leaf_hash(leaf), msgspec.structs.replace(transcripts.find_signed(scene.leaf), leaf=leaf))
+    return encode(AuditQuestion(leaf=leaf_hash(leaf)))
+
+
+async def test_a_coordinator_shows_its_offer_for_the_offers_leaf_alone_whichever_node_appended_it(tmp_path: Path) -> None:
     async with SignedScene(tmp_path) as scene:
-        coordinator = scene.coordinator
-        any_signed = coordinator.transcripts.find(scene.round, "coordinator").open
-        coordinator.transcripts.keep_takeover(scene.round, any_signed)
-        scene.audits[coordinator.number]._own_bound = lambda leaf: None
-        serve = coordinator.mesh._handlers[AUDIT]
-        question = encode(AuditQuestion(leaf=scene.leaf))
-        assert not isinstance(read_answer(await serve(scene.others()[0].peer, question)), TakeoverAuditAnswer), "not the leaf's"
-        monkeypatch.setattr("veil.node.peers.auditing.transcript_of", lambda takeover: scene.bound.leaf.transcript)
-        answer = read_answer(await serve(scene.others()[0].peer, question))
-        assert answer == TakeoverAuditAnswer(bound=None, transcript=None, takeover=any_signed)
+        leaf = scene.bound.leaf
+        fields = {"object_id": leaf.object_id, "generation": leaf.generation, "epoch": leaf.epoch, "node": leaf.peer}
+        offer = scene.coordinator.service.local.sign(
+            HomeOffer(term=0, replicas=(0,), held=False, nonce=bytes(16), expires_s=1, **fields)
+        )
+        leaf = msgspec.structs.replace(leaf, round=transcript_of(offer)[:16], transcript=transcript_of(offer))
+        scene.coordinator.transcripts.keep_takeover(RoundId(leaf.round), offer)
+        serve = scene.coordinator.mesh._handlers[AUDIT]
+        member = scene.others()[0].peer
+        answer = read_answer(await serve(member, keep_signed(scene, leaf)))
+        assert answer == TakeoverAuditAnswer(bound=None, transcript=None, takeover=offer)
         with pytest.raises(Forbidden):
-            await serve(PeerId(bytes(32)), question)
+            await serve(PeerId(bytes(32)), keep_signed(scene, leaf))
+        for change in ({"object_id": bytes(32)}, {"transcript": bytes(32)}):
+            question = keep_signed(scene, msgspec.structs.replace(leaf, **change))
+            assert not isinstance(read_answer(await serve(member, question)), TakeoverAuditAnswer)
+
+
+@pytest.mark.parametrize("change", [{"object_id": bytes(32)}, {"generation": 9}, {"transcript": bytes(32)}])
+async def test_a_coordinator_shows_no_transcript_for_another_leaf_with_its_rounds_id(tmp_path: Path, change: Any) -> None:
+    async with SignedScene(tmp_path) as scene:
+        question = keep_signed(scene, msgspec.structs.replace(scene.bound.leaf, **change))
+        assert read_answer(await scene.coordinator.mesh._handlers[AUDIT](scene.others()[0].peer, question)).transcript is None
+
+
+async def test_a_user_gets_no_transcript_of_another_workload(scene: Scene) -> None:
+    async with scene:
+        auditing = scene.audits[scene.coordinator.number]
+        leaf = msgspec.structs.replace(scene.bound.leaf, object_id=bytes(32), peer=scene.coordinator.peer)
+        auditing._own_bound = lambda digest: msgspec.structs.replace(scene.bound, leaf=leaf)
+        assert (await auditing.transcript(scene.name))["transcripts"] == []
+
+
+async def test_records_that_are_not_the_leafs_hide_none_that_are(scene: Scene) -> None:
+    async with scene:
+        kept = scene.coordinator.transcripts.find(scene.round, "coordinator")
+        member = scene.others()[0]
+        other = AuditAnswer(
+            bound=msgspec.structs.replace(scene.bound, sequence=99),
+            transcript=msgspec.structs.replace(kept, evaluation=bytes(32)),
+        )
+        scene.audits[member.number]._own_records = lambda leaf, gaps: (scene.bound.leaf, other)
+        assert (await scene.audit(member))["verdict"] == "agreed"
 
 
 async def test_a_member_that_is_shown_a_forged_transcript_names_the_coordinator(scene: Scene) -> None:
     async with scene:
         kept = scene.coordinator.transcripts.find(scene.round, "coordinator")
         forged = msgspec.structs.replace(kept, evaluation=bytes(32))
-        scene.coordinator.transcripts.keep(scene.round, "coordinator", forged)
+        scene.audits[scene.coordinator.number]._own_transcript = lambda leaf, role: forged
         report = await scene.audit(scene.others()[0])
         assert report["verdict"] == "lie"
         node = scene.cluster.members[0].projection.node(scene.coordinator.peer)

@@ -7,12 +7,13 @@ import pytest
 
 from tests.unit.secrecy.placement.audit_scene import Scene, changed, lies
 from tests.unit.secrecy.placement.simulator.doubles import CLUSTER
-from veil.base.types import Digest
+from veil.base.types import SHARDS, Digest
 from veil.errors import WireInvalid
 from veil.model.wire.codec import decode, encode, sha256
 from veil.model.wire.placement.rounds import Bound, Commit, Inputs, Partial, Transcript, transcript_root
 from veil.model.wire.signed import open_signed
 from veil.secrecy.placement.audit import CheckState, audit
+from veil.secrecy.placement.rules.ranking import Ranking, shard_of
 
 
 def states(report):
@@ -59,16 +60,77 @@ def test_leaves_that_are_not_those_of_the_root_are_a_lie_of_the_appender():
     assert lies(scene.audit(batch=batch))["leaves"] == (scene.coordinator,)
 
 
-@pytest.mark.parametrize("forge", ["leaf", "proof", "root", "sequence"])
+@pytest.mark.parametrize("forge", ["leaf", "proof", "root"])
 def test_a_leaf_that_is_not_the_one_on_chain_is_a_lie_of_who_gave_it(forge):
     scene = Scene()
     bound = {
         "leaf": changed(scene.bound, leaf=changed(scene.bound.leaf, replica=1)),
         "proof": changed(scene.bound, proof=(bytes(32),)),
         "root": changed(scene.bound, root=bytes(32)),
-        "sequence": changed(scene.bound, sequence=2),
     }[forge]
     assert lies(scene.audit(bound=bound, bound_from=scene.peer(3))) == {"leaf": (scene.peer(3),)}, "and nobody else is blamed"
+
+
+def test_a_leaf_whose_hash_was_appended_again_makes_no_liar_of_the_node_that_knows_it():
+    scene = Scene()
+    report = scene.audit(row=replace(scene.row, sequence=2), batch=changed(scene.batch, sequence=2))
+    assert (states(report)["leaf"], report.liars) == (CheckState.MISSING, ())
+
+
+def test_a_leaf_in_another_shard_than_its_workloads_is_a_lie_of_its_appender():
+    scene = Scene()
+    shard = (scene.table.shard + 1) % SHARDS
+    row = replace(scene.row, shard=shard, sender=f"operator-{scene.table.last_rank}")
+    report = scene.audit(row=row, batch=changed(scene.batch, shard=shard), bound=changed(scene.bound, shard=shard))
+    assert lies(report)["leaf"] == report.liars == (scene.peer(scene.table.last_rank),)
+
+
+# records of another round
+
+
+def transcript_by(scene, number, **changes):
+    """Returns a transcript that node ``number`` has signed by itself, under the ID of the scene's round."""
+    inputs = open_signed(scene.kept.inputs, CLUSTER, Inputs)
+    return changed(scene.kept, open=scene.sign(number, changed(scene.opened, **changes)), inputs=scene.sign(number, inputs))
+
+
+@pytest.mark.parametrize("has_digest", [True, False])
+def test_a_leaf_with_the_id_of_another_shards_round_makes_no_liar_of_that_rounds_coordinator(has_digest):
+    scene = Scene()
+    table = scene.table
+    object_id = next(other for other in (bytes([byte]) * 32 for byte in range(256)) if shard_of(other) != table.shard)
+    shard = shard_of(object_id)
+    scene.place(scene.order[0], object_id=object_id, **({} if has_digest else {"transcript": bytes(32)}))
+    row = replace(scene.row, shard=shard, sender=f"operator-{table.last_rank}")
+    report = scene.audit(row=row, batch=changed(scene.batch, shard=shard), bound=changed(scene.bound, shard=shard))
+    assert set(report.liars) <= {scene.peer(table.last_rank)}
+    assert ("named" in lies(report)) is has_digest
+    assert "left out" not in states(report), "the report shows nothing of the other round"
+
+
+@pytest.mark.parametrize("change", [{"generation": 2}, {"replicas": (7,)}, {"expires_s": 1}])
+def test_a_transcript_that_another_coordinator_makes_up_names_no_node_of_the_true_round(change):
+    scene = Scene()
+    liar = scene.table.ranks[1]
+    report = scene.audit(coordinator=transcript_by(scene, liar, **change), coordinator_from=scene.peer(liar))
+    assert report.state is not CheckState.OK
+    assert set(report.liars) <= {scene.peer(liar)}
+
+
+def test_a_members_transcript_of_another_workload_is_not_used():
+    scene = Scene()
+    other = transcript_by(scene, scene.table.ranks[1], generation=2)
+    report = scene.audit(coordinator=None, coordinator_from=None, member=other)
+    assert (report.state, report.liars) == (CheckState.MISSING, ())
+
+
+def test_with_a_channel_a_node_that_may_have_appended_for_others_is_not_named():
+    scene = Scene()
+    scene.table.view.standby = True
+    scene.place(scene.order[0], replica=2)
+    assert lies(scene.audit()) == {"named": (scene.coordinator,)}, "it shows the round as its own, without signatures"
+    assert lies(scene.audit(row=replace(scene.row, sender=f"operator-{scene.table.ranks[1]}"))) == {"named": ()}
+    assert lies(scene.audit(coordinator=None, coordinator_from=None)) == {"named": ()}
 
 
 # the round
@@ -92,13 +154,20 @@ def test_a_transcript_of_somebody_elses_round_proves_nothing():
     assert report.liars == ()
 
 
-def test_a_round_that_was_opened_without_the_right_to_is_a_lie_of_its_opener():
+@pytest.mark.parametrize(("terms_ahead", "state"), [(0, CheckState.MISSING), (1, CheckState.LIE)])
+def test_an_opener_outside_the_first_ranks_may_have_been_a_reserve_once_its_term_has_begun(terms_ahead, state, monkeypatch):
     scene = Scene()
-    intruder = scene.table.last_rank
-    request = scene.table.request(by=intruder)
-    kept = changed(scene.kept, open=request.open, inputs=request.inputs)
-    report = scene.audit(coordinator=kept, coordinator_from=scene.peer(intruder), member=None, in_committee=False)
-    assert lies(report) == {"opening": (scene.peer(intruder),)}
+    monkeypatch.setattr(Ranking, "coordinators", lambda *_: (scene.coordinator,))
+    opener = scene.table.last_rank
+    kept = transcript_by(scene, opener, term=scene.opened.term + terms_ahead)
+    report = scene.audit(coordinator=kept, coordinator_from=scene.peer(opener), member=None, in_committee=False)
+    assert (states(report)["opening"], report.liars) == (state, (scene.peer(opener),) * terms_ahead)
+
+
+def test_a_round_in_another_shard_than_its_workloads_is_a_lie_of_its_opener():
+    scene = Scene()
+    kept = transcript_by(scene, scene.table.coordinator, shard=(scene.table.shard + 1) % SHARDS)
+    assert lies(scene.audit(coordinator=kept)) == {"opening": (scene.coordinator,)}
 
 
 def test_inputs_with_a_forged_commitment_are_a_lie_of_the_coordinator():

@@ -9,7 +9,7 @@ from tests.unit.secrecy.placement.home.home_world import CITY, CLINIC, LAB, Home
 from tests.unit.secrecy.placement.lying.lies import coordinates_whatever_runs
 from tests.unit.secrecy.placement.simulator.doubles import CLUSTER
 from veil.base.types import ReplicaKey
-from veil.model.store.rows import LogRow
+from veil.model.store.rows import LogRow, NodeRows
 from veil.model.wire.codec import decode
 from veil.model.wire.objects import SealedPart
 from veil.model.wire.placement.endorsements import Endorsements
@@ -245,24 +245,39 @@ def test_an_audit_checks_whose_the_node_is(node, sold, state):
     assert list(report.liars) == [world.peers[1]] * (state is audit.CheckState.LIE)
 
 
+@pytest.mark.parametrize("since", ["nothing", "it has left", "the channel is off"])
 @pytest.mark.parametrize(
-    ("has_reserves", "node", "state"),
-    [(True, 3, audit.CheckState.MISSING), (True, 2, audit.CheckState.LIE), (False, 3, audit.CheckState.LIE)],
-    ids=["to the owner's node", "to a stranger's", "without reserves"],
+    ("node", "state"), [(0, audit.CheckState.MISSING), (2, audit.CheckState.LIE)], ids=["to the owner's node", "to a stranger's"]
 )
-def test_an_audit_accuses_no_node_of_an_offer_that_a_reserve_may_make(has_reserves, node, state, monkeypatch):
+def test_an_audit_accuses_no_node_of_an_offer_that_a_reserve_may_make(since, node, state, monkeypatch):
     world, workload = waiting(machines=2)
     local = world.nodes[0].core.local
     first_ranks = local.ranking.coordinators(shard_of(workload.id), local.ranking.term())
     author = next(other for other in world.nodes if other.peer not in first_ranks)
     signed = home_offer(world, workload, node, by=author.number)
     bound = appended(world, leaf_for(signed))
-    policy = structs.replace(local.view.policy(), channel_standby=has_reserves)
+    policy = structs.replace(local.view.policy(), channel_standby=since != "the channel is off")
+    if since == "it has left":
+        rows = NodeRows(replace(row, status="Gone") if row.peer == author.peer else row for row in local.view.nodes())
+        monkeypatch.setattr(local.view, "nodes", lambda: rows)
     monkeypatch.setattr(local.view, "policy", lambda: policy)
     row = local.view.log_at(bound.shard, bound.sequence)
     batch = LeafBatch(shard=bound.shard, sequence=bound.sequence, leaves=(hash_of(bound.leaf),))
     report = audit.audit(local, audit.Evidence(row=row, index=0, batch=batch, bound=bound, takeover=signed))
-    assert (report.state, report.liars) == (state, (author.peer,) * (state is audit.CheckState.LIE))
+    assert (report.results[-1].check, report.state) == ("home", state)
+    assert report.liars == (author.peer,) * (state is audit.CheckState.LIE)
+
+
+def test_an_audit_accuses_no_node_that_returns_the_offer_whose_id_a_false_leaf_has():
+    world, workload = waiting(machines=2)
+    signed = home_offer(world, workload, 3)
+    bound = appended(world, structs.replace(leaf_for(signed), transcript=bytes(32)))
+    local = world.nodes[0].core.local
+    row = local.view.log_at(bound.shard, bound.sequence)
+    batch = LeafBatch(shard=bound.shard, sequence=bound.sequence, leaves=(hash_of(bound.leaf),))
+    evidence = audit.Evidence(row=row, index=0, batch=batch, bound=bound, takeover=signed, takeover_from=world.peers[2])
+    report = audit.audit(local, evidence)
+    assert (report.state, report.liars) == (audit.CheckState.MISSING, ())
 
 
 def test_a_node_of_the_owner_that_is_not_eligible_gets_no_key():

@@ -23,13 +23,13 @@ def run():
     return MarkedRound(fitting=(MARKED,)).run()
 
 
-def audited(run, winner, shown):
-    """Returns the report on a leaf of node ``winner``, with these marks in the coordinator's transcript."""
+def audited(run, winner, shown, *, rank=0):
+    """Returns the report on a leaf of node ``winner``, with these marks in the coordinator's transcript. ``rank`` appends it."""
     table, (accepted,) = run.table, run.round.take_accepted()
     leaf, coordinator = replace(accepted.leaf, peer=table.peers[winner]), table.peers[table.coordinator]
     hashes = [leaf_hash(leaf)]
     batch, root = LeafBatch(shard=table.shard, sequence=1, leaves=tuple(hashes)), root_of(hashes)
-    row = table.view.append(table.shard, 1, root, data=sha256(encode(batch)), sender=f"operator-{table.coordinator}")
+    row = table.view.append(table.shard, 1, root, data=sha256(encode(batch)), sender=f"operator-{table.ranks[rank]}")
     evidence = Evidence(
         row=changed_row(row, count=1),
         index=0,
@@ -63,6 +63,10 @@ def test_a_coordinator_that_binds_an_unmarked_node_is_named(run, claim):
     parts = tuple(CLAIMS[claim](run))
     shown = (ShownMark(candidate=run.table.peers[UNMARKED], parts=parts),) if parts else run.kept[-1].shown
     assert lies(audited(run, UNMARKED, shown)) == {"decision": (run.table.peers[run.table.coordinator],)}
+
+
+def test_a_coordinator_is_not_named_for_a_winner_that_another_one_has_made_up(run):
+    assert lies(audited(run, UNMARKED, run.kept[-1].shown, rank=1)) == {"decision": ()}
 
 
 def test_the_marks_survive_the_disk_and_the_way_to_an_auditor(run, tmp_path):

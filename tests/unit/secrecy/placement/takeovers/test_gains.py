@@ -16,7 +16,7 @@ from veil.model.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.model.wire.placement.rounds import Accept, ContentKeyShare, Decline, LeafBatch, Telemetry
 from veil.model.wire.placement.takeovers import Takeover, TakeoverKeyRequest
 from veil.secrecy.placement.audit import CheckState, Evidence, audit
-from veil.secrecy.placement.log.leaves import hash_of
+from veil.secrecy.placement.log.leaves import hash_of, make_bound
 from veil.secrecy.placement.log.takeovers import transcript_of
 from veil.secrecy.placement.rules.ranking import shard_of
 
@@ -171,4 +171,25 @@ def test_an_audit_names_the_place_and_catches_a_takeover_that_is_not_the_leaf_s(
     other = local.sign(msgspec.structs.replace(decode(signed.body, Takeover), expires_s=1))
     assert audit(local, replace(evidence, takeover=other, takeover_from=world.peers[3])).liars == (world.peers[3],)
     del local.view.logs[old.shard][old.sequence]
-    assert audit(local, evidence).liars == (local.peer,)
+    report = audit(local, evidence)
+    assert (report.state, report.liars) == (CheckState.MISSING, ()), "a reorg can remove the place"
+
+
+@pytest.mark.parametrize("forge", ["proof", "namespace"])
+def test_an_audit_names_the_author_of_a_takeover_with_a_false_place(forge):
+    world = SuccessionWorld()
+    world.settle(world.anchor("web", 1, strategy=IN_PLACE))
+    world.settle(web := world.anchor("web", 1, strategy=IN_PLACE))
+    local, evidence = evidence_of(world, web)
+    takeover = decode(evidence.takeover.body, Takeover)
+    (place,) = takeover.places
+    place = {
+        "proof": msgspec.structs.replace(place, proof=(bytes(32),)),
+        "namespace": make_bound(place.shard, place.sequence, [msgspec.structs.replace(place.leaf, object_id=bytes(32))], 0),
+    }[forge]
+    signed = local.sign(msgspec.structs.replace(takeover, places=(place,)))
+    leaf = msgspec.structs.replace(evidence.bound.leaf, round=transcript_of(signed)[:16], transcript=transcript_of(signed))
+    bound = make_bound(evidence.row.shard, evidence.row.sequence, [leaf], 0)
+    batch = msgspec.structs.replace(evidence.batch, leaves=(hash_of(leaf),))
+    row = replace(evidence.row, root=bound.root, count=1)
+    assert audit(local, Evidence(row=row, index=0, batch=batch, bound=bound, takeover=signed)).liars == (local.peer,)
