@@ -1,6 +1,7 @@
 """The CronJob controller against an API in memory, in virtual time."""
 
 import asyncio
+from collections.abc import Collection
 from copy import deepcopy
 from typing import Any
 
@@ -10,6 +11,7 @@ from controllers.cronjob import LOOK_S, CronJobController
 from veil.base.types import Obj
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, ChainUnavailable, NotFound
+from veil.model.manifest.ending import WorkOutcome
 
 pytestmark = pytest.mark.looptime
 
@@ -28,8 +30,14 @@ class MemoryApi:
         self.objects[kind, obj["metadata"]["name"]] = deepcopy({"metadata": {}, **obj})
         return obj
 
-    def end(self, name: str) -> None:
-        self.objects["Workload", name]["status"] = {"active": 0, "conditions": [{"type": "Complete", "status": "True"}]}
+    def end(self, name: str, condition: str = "Complete") -> None:
+        self.objects["Workload", name]["status"] = {"active": 0, "conditions": [{"type": condition, "status": "True"}]}
+
+    def record(self, name: str, reason: str) -> None:
+        self.objects["Workload", name]["status"]["ended"] = WorkOutcome(1, 1, reason, NOON_S).to_status()
+
+    def runs(self) -> Collection[str]:
+        return [name for kind, name in self.objects if kind == "Workload"]
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
         self.finds += 1
@@ -118,6 +126,22 @@ async def test_a_run_that_is_gone_does_not_begin_again(scene: Scene) -> None:
     scene.runs.on_changed(scene.api.objects["CronJob", "backup"])
     await asyncio.sleep(300)
     assert len(scene.api.begun) == 1
+
+
+@pytest.mark.parametrize(("condition", "reason"), [("Complete", "AllSucceeded"), ("Failed", "ReplicaFailed")])
+async def test_a_recorded_run_stays_until_a_later_one_is_recorded(scene: Scene, condition: str, reason: str) -> None:
+    await scene.begin()
+    scene.runs.on_changed(scene.cronjob(successfulJobsHistoryLimit=1, failedJobsHistoryLimit=1))
+    await asyncio.sleep(1805)
+    first, second, third = scene.api.begun
+    for name in scene.api.begun:
+        scene.api.end(name, condition)
+    scene.api.record(first, reason)
+    await asyncio.sleep(3 * LOOK_S)
+    assert scene.api.runs() == [first, third], f"runs like {second}, which may never be recorded, do not pile up"
+    scene.api.record(third, reason)
+    await asyncio.sleep(3 * LOOK_S)
+    assert scene.api.runs() == [third]
 
 
 async def test_what_was_missed_begins_late(scene: Scene) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from veil.base.types import Obj, metadata_of, rfc3339
+from veil.model.manifest.ending import ended
 from veil.model.manifest.kubernetes.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.model.manifest.values.cron import CronSchedule
 from veil.model.wire.placement.next_run import PLACE_KEPT_MAX_S
@@ -23,6 +24,8 @@ class Run(NamedTuple):
     due_s: int
     succeeded: bool = False
     failed: bool = False
+    is_recorded: bool = False
+    """True once the chain has its end. Until then the end is lost if the run's node leaves."""
 
     @property
     def has_ended(self) -> bool:
@@ -60,6 +63,7 @@ def run_of(workload: Obj) -> Run:
         due_s=due_s,
         succeeded="Complete" in true_types,
         failed="Failed" in true_types and not workload_status.get("active"),
+        is_recorded=ended(workload) is not None,
     )
 
 
@@ -86,8 +90,13 @@ def beyond_history(spec: Obj, runs: Collection[Run]) -> list[Run]:
 
 
 def _without_newest(kept: int, runs: list[Run]) -> list[Run]:
-    """Returns ``runs`` without the newest ``kept`` ones."""
-    return sorted(runs, key=lambda run: run.due_s)[: max(0, len(runs) - kept)]
+    """Returns ``runs`` without the newest ``kept`` ones, and without the newest ``kept`` recorded ones.
+
+    So only a recorded run displaces a recorded one, and runs that never get a record do not pile up.
+    """
+    newest_first = sorted(runs, key=lambda run: run.due_s)[::-1]
+    recorded = [run for run in newest_first if run.is_recorded]
+    return [run for run in reversed(newest_first[kept:]) if run not in recorded[:kept]]
 
 
 def status(cronjob: Obj, runs: Collection[Obj]) -> Obj:

@@ -118,7 +118,7 @@ class Endings:
             return []
         if cronjob["spec"].get("successfulJobsHistoryLimit") == 1:
             return []  # the only success must not go for one whose record can still fail
-        newest = run_of(succeeded)._replace(succeeded=True)
+        newest = run_of(succeeded)._replace(succeeded=True, is_recorded=True)
         siblings = self._store.grouped("Workload", _cronjob_of).of(owner)
         others = {run_of(workload): workload for workload in siblings if workload["metadata"]["name"] != newest.name}
         return [others[run] for run in beyond_history(cronjob["spec"], [*others, newest]) if run != newest]
