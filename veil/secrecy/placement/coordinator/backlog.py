@@ -25,6 +25,9 @@ from veil.secrecy.placement.rules.reach import RoundReach
 ATTEMPTS_COUNTED_MAX = 30
 """Up to how many attempts the pause is doubled; its limit is reached long before."""
 
+NODE_AWAITED_DOUBLINGS = 2
+"""How often the pause is doubled while a replica waits for a node that is away: to 20 s with the preset ``lan``."""
+
 
 @dataclass(frozen=True, slots=True)
 class Pause:
@@ -207,6 +210,15 @@ class Backlog:
         self.back_off(group, circumstances, pause_s=self._pause_s(attempts, decisions * self.local.settings.waiting_max_s))
         for entry in group:
             entry.optimistic = True
+
+    def wait_for_node(self, group: Sequence[BacklogEntry], circumstances: object) -> None:
+        """Backs off briefly after an attempt that cost no decision, because no node was there to answer.
+
+        The node's news of room cannot replace this: it is sent once, and may come while the node still counts as gone.
+        """
+        for entry in group:
+            entry.attempts = min(entry.attempts, NODE_AWAITED_DOUBLINGS)
+        self.back_off(group, circumstances)
 
     def _pause_s(self, attempts: int, most_s: float) -> float:
         pause_s: float = min(most_s, self.local.settings.backoff_min_s * 2**attempts)

@@ -3,6 +3,7 @@
 import logging
 
 from veil.base.types import ObjectId
+from veil.model.wire.steering import is_at
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.attempts import advance_search, condition_after, explain_no_room, try_again
 from veil.secrecy.placement.coordinator.backlog import BacklogEntry
@@ -16,7 +17,7 @@ from veil.secrecy.placement.coordinator.steps.under_way import ReplicasUnderWay
 from veil.secrecy.placement.coordinator.waiting.circumstances import circumstances_of
 from veil.secrecy.placement.effects import Effects
 from veil.secrecy.placement.rules.apart import NO_RULES, Tally
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, find_workload, is_guarded_at_home
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, eligible_nodes, find_workload, is_guarded_at_home
 from veil.secrecy.placement.rules.home import knows_work_at_home, own_nodes
 
 log = logging.getLogger(__name__)
@@ -133,17 +134,28 @@ class UnplacedReplicas:
             reason = first.limit.reason
             message = first.limit.message
         waits_for_room = reason in (reasons.NO_NODE_FITS, reasons.CAPACITY_SHORT) and first.decisions and not first.refusal
+        waits_for_node = workload is not None and self._waits_for_node(group, workload, reason)
         condition = self._explain(first, workload, tally, reason, message)
 
         effects = self._groups.postpone(group, *condition)
         if effects is None:  # they do not start together, so each pauses by itself
             pause = self._backlog.wait_for_room if waits_for_room else self._backlog.back_off
+            if waits_for_node:
+                pause = self._backlog.wait_for_node
             pause(group, circumstances_of(self.local, self._sites, key))
             effects = self._conditions.show_all(group, *condition)
         if self.local.now() < first.in_turn_s < first.due_s:
             self._backlog.hasten(key.object_id, key.generation, first.in_turn_s)
         self._backlog.hasten(key.object_id, key.generation, self._sites.next_check_s(key.object_id, key.generation))
         return effects
+
+    def _waits_for_node(self, group: list[BacklogEntry], workload: AnchoredWorkload, reason: str) -> bool:
+        """True if the attempt has cost no decision, and the eligible nodes that could take ``group`` are gone or silent."""
+        if reason not in (reasons.NO_CANDIDATES, reasons.NO_NODE_FITS) or any(entry.decisions for entry in group):
+            return False
+        place = workload.envelope.steering.place(group[0].wanted.replica)
+        nodes = [peer for peer in eligible_nodes(self.local.view, workload.envelope) if not place or is_at(place, peer)]
+        return bool(nodes) and (reason == reasons.NO_CANDIDATES or all(map(self.local.is_gone, nodes)))
 
     def _explain(
         self, entry: BacklogEntry, workload: AnchoredWorkload | None, tally: Tally, reason: str, message: str
