@@ -55,10 +55,16 @@ def doctor(connection: NodeConnection, directory: Path | None, output: str, repo
     """
     directory = directory.expanduser().resolve() if directory else _founded_here(connection)
     results, facts = _examine(connection, directory)
+    untried = ""
+    if directory is None and facts.is_founded:
+        ways, untried = _ways_from_here(facts)
+        results += ways
     if output == "json":
         click.echo(dump(_as_json(results), "json"))
     else:
         click.echo("\n".join(_table(results)))
+        if untried:
+            click.echo(untried, err=True)
     if report_file is not None:
         from veil.cli.diagnosis.support_report import support_report
 
@@ -112,6 +118,23 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
         results.append(result._replace(todo=founding_checks.START_CHAIN) if is_own_chain_down else result)
     results, facts = _ask_node(connection, directory, results, is_founded=answers is not None)
     return results + (way_checks.findings(directory, answers, facts.nodes) if answers else []), facts
+
+
+def _ways_from_here(facts: "ClusterFacts") -> tuple[list[CheckResult], str]:
+    """Returns the checks `way` if the node runs on this machine, and else a sentence with the command that gives them."""
+    from veil.cli.diagnosis.founded import way_checks
+    from veil.cli.diagnosis.founded.checks import directory_of
+    from veil.node.founding import units
+    from veil.node.founding.answers import read_answers
+
+    answers = None
+    if directory := directory_of(facts.nodes):
+        with suppress(VeilError, OSError):  # with --dir, a check says what is unreadable
+            answers = read_answers(directory)
+    if directory and answers:
+        return way_checks.findings(directory, answers, facts.nodes), ""
+    command = f"`veil doctor --dir {units.DEFAULT_DIRECTORY}`"
+    return [], f"the ways to other members were not tried: run {command} as root on the node's machine, or name its own directory"
 
 
 def _ask_node(

@@ -15,10 +15,12 @@ from tests.unit.cli.diagnosis.patients import HERE, FakeRpc, a_node, chain, cond
 from tests.unit.cli.invocation import Veil
 from tests.unit.node.founding.lines import CHARTER, LINE
 from veil.base.durable import replace_file
-from veil.base.identity import Identity, peer_id_text
+from veil.base.identity import Identity, peer_id_in, peer_id_text
 from veil.base.processes.child import PROXY
 from veil.cli.diagnosis.founded.advice import for_founders
 from veil.cli.diagnosis.node_checks import findings
+from veil.client import kubeconfig
+from veil.client.blocking import unix_config
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.files import ChainFiles
@@ -26,7 +28,7 @@ from veil.cluster.members_chain.rules.genesis import ConsensusStart, Genesis
 from veil.cluster.members_chain.status import ChainStatus
 from veil.cluster.members_chain.watch.verdict import ChainVerdict
 from veil.node.founding import report, stored_proxy, units, ways
-from veil.node.founding.answers import OperatorAnswers, write_answers
+from veil.node.founding.answers import OperatorAnswers, key_file, write_answers
 
 GENESIS = Genesis("test", 5, 0, "0x" + "11" * 20, (), ConsensusStart((b"a" * 32, b"b" * 32)))
 
@@ -123,6 +125,28 @@ async def test_each_reachable_member_is_tried_and_a_machine_without_any_way_fail
     results = await checks(veil, "--dir", str(directory))
     assert {str(call.args[0]) for call in dial.call_args_list} == {"clinic.example:443"}
     assert (results["way"]["state"], results["Dialled"]["state"]) == ("fail", "ok")
+
+
+@pytest.mark.parametrize("machine", ["the node's", "another member's", "a laptop"])
+async def test_without_options_the_ways_are_tried_or_their_command_is_named(
+    veil: Veil, served: FakeNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, machine: str
+) -> None:
+    monkeypatch.delenv("VEIL_DIR", raising=False)
+    monkeypatch.setattr(units, "DEFAULT_DIRECTORY", usual := tmp_path / "usual")
+    peer = Identity.generate().peer_id
+    if machine != "a laptop":
+        own_peer = peer_id_in(key_file(usual, "peer.key"))
+        peer = own_peer if machine == "the node's" else peer
+        write_answers(usual, MEMBER)
+    served.give(overview=Mock(report=AsyncMock(return_value=report.empty_report("research", 3))))
+    await served.server.listen_unix(socket := tmp_path / "own.sock")
+    Path(os.environ["VEIL_KUBECONFIG"]).write_text(kubeconfig.dump({"research": unix_config(socket)}, "research"))
+    served.store.put(a_node("lab", HERE, condition("Registered"), peerID=peer_id_text(peer)))
+    other_peer = peer_id_text(Identity.generate().peer_id)
+    served.store.put(a_node("clinic", HERE, peerID=other_peer, addresses=["/dns/clinic.example/tcp/4001"]))
+    _, out, err = await veil("doctor")
+    is_here = machine == "the node's"
+    assert ("to clinic: " in out, f"`veil doctor --dir {usual}`" in err) == (is_here, not is_here)
 
 
 @pytest.mark.parametrize(

@@ -2,12 +2,16 @@
 
 import asyncio
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
+from veil.base.identity import peer_id_in, peer_id_text
+from veil.base.types import Obj
 from veil.cli.diagnosis import block_checks
+from veil.cli.diagnosis.node_checks import own_node
 from veil.client.command_line.check_results import CheckResult, Level
 from veil.cluster.chain.organisations.requests import JoinKind
-from veil.errors import VeilError
+from veil.errors import ConfigInvalid, VeilError
 from veil.node.founding import units
 from veil.node.founding.answers import FILE, OperatorAnswers
 from veil.node.founding.report import add_chain, empty_report
@@ -18,6 +22,19 @@ START_CHAIN = "see `systemctl status veil-chain`, and `veil chain status`"
 def usual_directory() -> Path | None:
     """Returns the usual directory if a founding command has begun there, and this user may read it."""
     return units.DEFAULT_DIRECTORY if os.access(units.DEFAULT_DIRECTORY / FILE, os.R_OK) else None
+
+
+def directory_of(nodes: Sequence[Obj]) -> Path | None:
+    """Returns the usual directory if it belongs to the node that listed ``nodes``, and this user may read it."""
+    directory = usual_directory()
+    node = own_node(nodes)
+    if directory is None or node is None:
+        return None
+    try:
+        peer = peer_id_text(peer_id_in(directory / "peer.key"))
+    except ConfigInvalid:
+        return None
+    return directory if node["status"].get("peerID") == peer else None
 
 
 def is_witness(answers: OperatorAnswers) -> bool:
