@@ -51,6 +51,7 @@ files:
   - { name: what a GitSource has fetched, since: "0.10.0" }
   # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/cli/node_backup/contents.py saves.
   # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
+  # From 0.10.0, backup.json has one more field, proxy
   - { name: what veil node backup writes, version: 1, since: "0.9.0" }
   # MessagePack with the tag veil/genesis.1. A chain that 0.10.0 founds has one more field, has_own_keys
   - { name: chain/genesis, since: "0.8.0" }

@@ -5,7 +5,7 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address
@@ -112,16 +112,23 @@ class NewMachine:
     def account(self) -> LocalSigner:
         return LocalSigner.load(key_file(self.directory, "operator.key"))
 
-    async def prepare(self) -> None:
-        """Checks the machine, installs what it lacks, and only then stores the answers."""
+    async def prepare(self, saved_proxy: Mapping[str, str] | None = None) -> None:
+        """Checks the machine, installs what it lacks, and only then stores the answers.
+
+        ``saved_proxy`` is a backup's. It counts if neither the shell nor the machine has a proxy.
+        """
         if is_half_restored(self.directory):
             raise Conflict(f"a restore into {self.directory} was interrupted", hint="run `veil node restore FILE` again")
         self._recall_environment()
+        whose_proxy = "this shell's"
+        if saved_proxy and not stored_proxy.has_proxy():
+            stored_proxy.use_proxy(saved_proxy)
+            whose_proxy = "the backup's"
         self._require("this machine has what a member needs", self._lacks())
         if not self.answers.organisation and self.answers.line is not None:
             await self._try_ways(self.answers.line)
         if isinstance(self._services, SystemdServices):
-            self._keep_proxy()
+            self._keep_proxy(whose_proxy)
         if not self.answers.organisation and _is_elsewhere(address := self.answers.machine.host):
             print_warning(
                 f"--address: no interface of this machine has {address}. That is right only if a router forwards it here"
@@ -155,10 +162,10 @@ class NewMachine:
         for sentence in describe(trial for trial in trials if not trial.is_open):
             print_warning(f"{sentence}. This machine needs that way, unless the inviter uses another port or can dial it")
 
-    def _keep_proxy(self) -> None:
+    def _keep_proxy(self, whose: str) -> None:
         if stored_proxy.store_proxy():
             restart = "; `systemctl restart veil-chain veil-node` applies it" * bool(self.answers.organisation)
-            self.steps.note(f"the services get this shell's proxy from {stored_proxy.FILE}{restart}")
+            self.steps.note(f"the services get {whose} proxy from {stored_proxy.FILE}{restart}")
 
     def check_restore(self, values: dict[str, str]) -> None:
         """Checks the machine for a backup with these settings. A witness has none."""
@@ -275,10 +282,13 @@ class NewMachine:
     async def start_chain(self) -> None:
         async def what_is_missing() -> str:
             status = await chain_status(self.directory)
+            is_restored = files.ChainFiles(self.directory).restored.exists()
+            advice = f". {self._advice_on_proxy()}" if is_restored and not status.peers else ""
             if not await self._has_invited_block() or status.catching_up or status.is_stopped:
-                return f"at block {status.height}, connected to {status.peers} members; `veil doctor` tries the ways to them"
-            if files.ChainFiles(self.directory).restored.exists():
-                return f"at block {status.height}, until the other validators have said what this one has signed"
+                connected = f"connected to {status.peers} members"
+                return f"at block {status.height}, {connected}; `veil doctor` tries the ways to them{advice}"
+            if is_restored:
+                return f"at block {status.height}, until the other validators have said what this one has signed{advice}"
             await ask_chain(files.ChainFiles(self.directory).read_address().rpc_url, "eth_chainId")
             return ""
 
@@ -286,6 +296,14 @@ class NewMachine:
         if (self.directory / "kubeconfig").exists():  # its containers must not wait for other members' validators
             await self._services.start("node")
         await self.until("the members' chain runs here", what_is_missing, self._services.log_hint("chain"))
+
+    def _advice_on_proxy(self) -> str:
+        """Returns the next step for a restored machine that reaches no member. A service reads its proxy only at its start."""
+        is_systemd = isinstance(self._services, SystemdServices)
+        stop = "run `systemctl stop veil-chain veil-node`" if is_systemd else "end the processes of the chain and the node"
+        if stored_proxy.has_proxy():
+            return f"If this site has another proxy, {stop}, export HTTPS_PROXY, and run this command again"
+        return f"This restore has no proxy. If this site needs one, {stop}, export HTTPS_PROXY, and run this command again"
 
     async def _has_invited_block(self) -> bool:
         """True if the chain here is the one that the six words stand for. A later recovery names a block of its own."""

@@ -31,6 +31,7 @@ from veil.cluster.mesh.addresses import places_in, tunnel_in
 from veil.cluster.mesh.own_address import SETTING, hosts_in
 from veil.errors import ConfigInvalid, Conflict
 from veil.model.wire.codec import decode, encode
+from veil.node.founding import stored_proxy
 from veil.node.founding.answers import FILE, OperatorAnswers, members_answers
 from veil.node.startup import KNOWN_CHAIN
 
@@ -140,7 +141,7 @@ class RestoredMachine:
             hint = "leave out --address to go on, or move it first (docs/how-to/look-after-a-node.md#move-it)"
             raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
         machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
-        await machine.prepare()
+        await machine.prepare(None if stored_proxy.is_proxy_declined() else self._head.proxy)
         if answers.runs_chain:
             await machine.start_chain()
         if ENV_FILE in self._entries:

@@ -25,6 +25,8 @@ class BackupHead(msgspec.Struct, frozen=True, tag="node-backup/1"):
     made_s: int
     release: str
     directory: str
+    proxy: dict[str, str] = {}
+    """The proxy's variables that the node's services get, with its login."""
 
 
 @dataclass(frozen=True, slots=True, repr=False)

@@ -17,6 +17,7 @@ from veil.cli.node_backup.contents import MIXED_FOLDERS, FileFate, fates_in
 from veil.cluster.members_chain.files import ChainFiles
 from veil.errors import ConfigInvalid, Unavailable
 from veil.model.store.journal.excerpt import excerpt_of
+from veil.node.founding import stored_proxy, units
 from veil.node.founding.answers import members_answers, read_answers
 
 READINGS_MAX = 10
@@ -46,7 +47,13 @@ def make_backup(directory: Path, now_s: float) -> tuple[NodeBackup, list[str]]:
     entries = _read_at_one_moment(directory) | _small_blobs(directory)
     if (journal := directory / "journal.db").exists():
         entries[journal.name] = excerpt_of(journal)
-    return NodeBackup(BackupHead(int(now_s), __version__, str(directory)), entries), list(_warnings(directory, entries))
+    warnings = list(_warnings(directory, entries))
+    proxy = {}
+    try:
+        proxy = _services_proxy(directory)
+    except (ConfigInvalid, Unavailable) as error:
+        warnings.append(f"the services' proxy is not in the backup: {error.message}")
+    return NodeBackup(BackupHead(int(now_s), __version__, str(directory), proxy), entries), warnings
 
 
 def named_files(settings: Mapping[str, str]) -> Iterator[tuple[str, Path]]:
@@ -55,6 +62,12 @@ def named_files(settings: Mapping[str, str]) -> Iterator[tuple[str, Path]]:
         for text in settings.get(setting, "").split(","):
             if (path := Path(text.strip())).is_absolute():
                 yield setting, path
+
+
+def _services_proxy(directory: Path) -> dict[str, str]:
+    """Returns the stored proxy if the machine's services run this member of a founded cluster. A witness has only a chain."""
+    has_services = any(units.unit_directory(unit) == directory for unit in (units.NODE_UNIT, units.CHAIN_UNIT))
+    return stored_proxy.stored_proxy() if has_services and read_answers(directory) else {}
 
 
 def _read_at_one_moment(directory: Path) -> Entries:

@@ -1,6 +1,7 @@
 """Keeps the proxy of a founding command for the machine's services, which systemd starts without the shell's variables."""
 
 import os
+from collections.abc import Mapping
 from pathlib import Path
 
 from veil.base.durable import replace_file
@@ -23,12 +24,22 @@ def has_proxy() -> bool:
     return bool(_own_value("HTTPS_PROXY"))
 
 
+def is_proxy_declined() -> bool:
+    """True if this process has HTTPS_PROXY with an empty value."""
+    return not has_proxy() and any(name in os.environ for name in ("HTTPS_PROXY", "https_proxy"))
+
+
 def use_stored_proxy() -> None:
     """Gives this process the services' proxy in place of its own. Raises ConfigInvalid."""
-    stored = stored_proxy()
+    use_proxy(stored_proxy())
+
+
+def use_proxy(variables: Mapping[str, str]) -> None:
+    """Gives this process the proxy in ``variables`` in place of its own, and none of their other values."""
     for name in PROXY:
         os.environ.pop(name, None)
-    os.environ.update(stored)
+        if name in variables:
+            os.environ[name] = variables[name]
 
 
 def store_proxy() -> bool:
