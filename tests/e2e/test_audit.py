@@ -70,7 +70,7 @@ def test_a_coordinator_with_a_changed_transcript_is_named(cluster: Cluster, plac
     kept = {name: directory(cluster, name) / f"{report['round']}.coordinator" for name in NODES}
     ((coordinator, path),) = [(name, path) for name, path in kept.items() if path.exists()]
     asked = next(name for name in NODES if name != coordinator)
-    with altered(path, lambda one: msgspec.structs.replace(one, evaluation=bytes(32))):  # its node does not serve it for this leaf
+    with altered(path, lambda one: msgspec.structs.replace(one, evaluation=bytes(32))):  # its node withholds it
         code, report = audit(cluster, placement, asked)
         assert (code, report["liars"]) == (2, []), report
     with altered(path, lambda one: msgspec.structs.replace(one, shown=())):
