@@ -19,7 +19,7 @@ from veil.node.conditions.idling import Idling
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.epochs.gate import CONSENTS_S
-from veil.node.instances.changes import ChangedWorkloads
+from veil.node.instances.changes import ChangedObjects, ChangedWorkloads
 from veil.node.instances.claims import LocalNode, kept_data
 from veil.node.instances.replicas import (
     BoundTemplates,
@@ -38,6 +38,7 @@ from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
 from veil.node.ports.capability import refuse_repeats
+from veil.secrecy.objects.sealing import EpochKeys
 from veil.secrecy.objects.sweep import SWEEP_S
 
 log = logging.getLogger(__name__)
@@ -80,6 +81,9 @@ class Duties:
         self._foreign_changes = follow(self._shown_scope)
         self._shown_changes = follow(self._shown_scope)
         self._acting_changes = follow(parts.state.mesh.members)
+        follow_objects = partial(ChangedObjects, parts.state.store, parts.state.view, parts.state.projection, parts.local.clock)
+        self._demand_changes = follow_objects(self._grounds_of_demands)
+        self._copy_changes = follow_objects(self._grounds_of_copies)
 
     @cached_property
     def table(self) -> list[Periodic]:
@@ -295,19 +299,34 @@ class Duties:
         place = place_of(self._parts.local.identity.peer_id)
         await self._parts.replicas.hosting.keep_claims(kept_data(self._parts.state.projection, place))
 
-    async def _complete_demands(self) -> None:
+    def _sealing_epochs(self) -> list[EpochKeys]:
         keeper = self._parts.keys.epochs
-        epochs = [keys for parts in (keeper.parts, keeper.next_parts) if (keys := sealing_keys(parts))]
+        return [keys for parts in (keeper.parts, keeper.next_parts) if (keys := sealing_keys(parts))]
+
+    def _grounds_of_demands(self) -> object:
+        """Returns what decides which demands are missing or left over, besides the registry."""
+        return [keys.epoch for keys in self._sealing_epochs()], self._parts.state.mesh.members()
+
+    async def _complete_demands(self) -> None:
+        demands = self._parts.writers.writer.demands
         placement = self._parts.replicas.placement
         held = [binding for binding in placement.bindings() if not placement.is_outlived(binding.object_id)]
-        await self._parts.writers.writer.demands.complete(epochs, held)
+        with self._demand_changes.take() as among:
+            await demands.complete(self._sealing_epochs(), held, among)
+            self._demand_changes.keep(demands.unfinished)
+
+    def _grounds_of_copies(self) -> object:
+        """Returns what decides who keeps copies and what this node can open, besides the registry."""
+        state = self._parts.state
+        return state.mesh.members(), state.projection.names.revision, state.contents.lendings
 
     async def _complete_copies(self) -> None:
-        await self._parts.writers.replication.sync()
-        await self._parts.writers.resealing.sync()
-        await self._parts.writers.notes.sync()
-        await self._parts.writers.writer.name_keys.sync()
-        self._parts.state.name_keys.note_use()
+        writers = self._parts.writers
+        with self._copy_changes.take() as among:
+            for step in (writers.replication, writers.resealing, writers.notes, writers.writer.name_keys):
+                self._copy_changes.keep(await step.sync(among))
+            if among is None:  # only a Namespace or a new key changes which name keys are in use
+                self._parts.state.name_keys.note_use()
 
     async def _complete_restrictions(self) -> None:
         await self._parts.writers.writer.restrictions.sync()

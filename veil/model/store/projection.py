@@ -290,6 +290,11 @@ class Projection:
             return list(self._by_kind[kind].values())
         return [row for row in (self._objects | self._ahead.shown).values() if row is not None]
 
+    def objects_among(self, kind: int, among: Iterable[ObjectId] | None) -> list[ObjectRow]:
+        """Returns the objects of ``kind`` that have these ids; all of them for None."""
+        rows = self._by_kind[kind]
+        return list(rows.values()) if among is None else [rows[object_id] for object_id in among if object_id in rows]
+
     def deleted(self) -> Mapping[Key, DeletedRow]:
         """Returns the deleted objects that left data behind: the last one of each name (:mod:`.store.deleted_claims`)."""
 
@@ -425,6 +430,10 @@ class Projection:
         self._revisions.update((NAMESPACES.name, RIGHTS.name))
         for callback in tuple(self._subscribers):
             callback()
+
+    def restricted_namespaces(self) -> list[NamespaceId]:
+        """Returns the namespaces that have a :meth:`restriction`."""
+        return list(self._restrictions)
 
     def restriction(self, namespace: NamespaceId) -> Restriction | None:
         """Returns what the owner has taken out of the Namespace, while the chain lacks that change."""

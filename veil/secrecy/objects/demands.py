@@ -12,7 +12,7 @@ after one of them has had a node: the committee may never have heard of that run
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
@@ -77,6 +77,8 @@ class Demands:
         self._has_run = has_run
         self._orphans: set[tuple[ObjectId, Generation]] = set()
         """The demands that had no workload at the last sweep."""
+        self.unfinished: set[ObjectId] = set()
+        """The workloads and demands that the next :meth:`complete` has to look at, even if they do not change."""
 
     def find(self, workload_id: ObjectId, epoch: Epoch) -> DemandEnvelope | None:
         """Returns the workload's demand for ``epoch``, if the chain has one."""
@@ -152,14 +154,16 @@ class Demands:
         with contextlib.suppress(Refused, Unavailable):
             await self._objects.apply_object(DEMAND, row.object_id, Generation(0), row.envelope)
 
-    async def sweep(self) -> int:
-        """Removes demands whose object is not there, and returns how many.
+    async def sweep(self, among: Collection[ObjectId] | None = None) -> int:
+        """Removes demands whose object is not there, and returns how many. ``among`` names demands or their workloads.
 
         A demand is orphaned when its workload was refused or deleted, and the writing node stopped between the two transactions.
         It would block the deletion of its namespace. The acting home node removes a demand that two sweeps in a row find
         orphaned.
         """
-        rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_orphan(row)]
+        if among is not None:
+            among = {*among, *(row.object_id for workload_id in among for row in self._rows_of(workload_id))}
+        rows = [row for row in self._projection.objects_among(DEMAND, among) if not row.deleting and self._is_orphan(row)]
         earlier_orphans = self._orphans
         self._orphans = {(row.object_id, row.generation) for row in rows}
         removed_count = 0
@@ -184,17 +188,23 @@ class Demands:
             and self._acting.of(namespace_of(row.object_id)) == self._identity.peer_id
         )
 
-    async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
+    async def complete(
+        self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = (), among: Collection[ObjectId] | None = None
+    ) -> int:
         """Makes the missing demands for ``epochs`` (the active and the next) that this node is responsible for. Returns how many.
 
         The acting home node makes them. With no home node alive, the node that runs a replica (``held``) does, if its operator
-        may write in the namespace. A failure for one workload does not stop the others.
+        may write in the namespace. A failure for one workload does not stop the others. It looks at the objects ``among``, or
+        at all for None.
         """
-        await self.sweep()
+        await self.sweep(among)
         bindings = {
             (binding.object_id, binding.generation): binding for binding in held if binding.state == "bound" and binding.template
         }
-        missing = [(row, keys) for keys in epochs for row in self._projection.objects(WORKLOAD) if self._lacks_demand(row, keys)]
+        rows = self._projection.objects_among(WORKLOAD, among)
+        missing = [(row, keys) for keys in epochs for row in rows if self._lacks_demand(row, keys)]
+        self.unfinished = {row.object_id for row, _ in missing} | {row_id for row_id, _ in self._orphans}
+        self.unfinished.update(row.object_id for row in rows if self._is_withheld_for_a_run(row))
         slots = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only this call fills it
         finished = asyncio.Queue[_NewDemand | None]()
 
@@ -227,6 +237,11 @@ class Demands:
     def _withholds_shares(self, row: ObjectRow, envelope: Envelope) -> bool:
         has_run = envelope.steering.once and self._has_run(row.object_id, row.template_generation)
         return self._access.withholds_shares(envelope) or (has_run and not self._access.was_shared(envelope))
+
+    def _is_withheld_for_a_run(self, row: ObjectRow) -> bool:
+        """True if only ``has_run``, which changes without an event, keeps the workload's shares from the committee."""
+        envelope = envelope_of(row)
+        return envelope is not None and self._withholds_shares(row, envelope) and not self._access.withholds_shares(envelope)
 
     async def _anchor_together(
         self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup

@@ -4,10 +4,10 @@ The writer makes the first copies. If members were absent then, or have left sin
 are not enough members for them, the workload's condition ``UnderReplicated`` says so.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cache
 
-from veil.base.types import Clock, Digest, Epoch, PeerId, namespace_of, rfc3339
+from veil.base.types import Clock, Digest, Epoch, ObjectId, PeerId, namespace_of, rfc3339
 from veil.cluster.mesh.ports import Mesh
 from veil.model.manifest.schemas import ANCHORED_KINDS
 from veil.model.manifest.values.conditions import conditions_of, find_condition, new_condition
@@ -45,10 +45,10 @@ class Replication:
         self._acting = acting
         self._clock = clock
 
-    async def sync(self) -> None:
-        """Checks the copies of every object in the namespaces for which this node is the acting home node."""
+    async def sync(self, among: Collection[ObjectId] | None = None) -> set[ObjectId]:
+        """Checks the copies of these objects (None: all) where this node acts. Returns those that still lack a copy."""
         epochs = [row.epoch for row in self._projection.epochs()]
-        rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
+        rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects_among(KINDS[kind], among)]
         own_objects: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
         acting_among = cache(self._acting.among)
         for row in rows:
@@ -63,7 +63,10 @@ class Replication:
             complete = under_replicated.isdisjoint(digests) or await self._copies.complete(digests, homes)
             if envelope.kind == "Workload":
                 self._set_condition(envelope, complete)
-        self._copies.forget(but=all_digests)
+        if among is None:
+            self._copies.forget(but=all_digests)
+        lacking = self._copies.under_replicated(under_replicated)
+        return {envelope.object_id for envelope, _, digests in own_objects if not lacking.isdisjoint(digests)}
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
         digests = [

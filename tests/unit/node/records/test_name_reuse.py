@@ -160,4 +160,4 @@ async def test_a_node_ends_what_is_outlived_once_it_has_caught_up_and_seals_none
     placement.bindings.return_value, placement.is_outlived = [old, own], lambda of: of == WEB
     parts.keys.epochs.parts = parts.keys.epochs.next_parts = None
     await duties._complete_demands()
-    demands.complete.assert_awaited_once_with([], [own])
+    demands.complete.assert_awaited_once_with([], [own], None)

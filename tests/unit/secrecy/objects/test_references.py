@@ -5,49 +5,18 @@ from typing import Any
 
 import pytest
 
-from tests.unit.secrecy.objects.world import Node, World, cluster, envelope_of, valid
-from veil.base.types import Obj
-from veil.model.manifest.validation.validate import read
-from veil.model.wire.objects import Body
+from tests.unit.secrecy.objects.referring import CLAIM, FILES, SECRET, WEB, apply, sealed
+from tests.unit.secrecy.objects.world import World, cluster, envelope_of, valid
 from veil.model.wire.policy import NEW_CLUSTER, write_policy
 from veil.secrecy.objects.contents import Contents
 from veil.secrecy.objects.reader import ChainReader
 from veil.secrecy.objects.resealing import Resealing
-
-SECRET = "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {password: hunter2}}"
-WEB = """
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: hello}
-spec:
-  template:
-    spec:
-      containers: [{name: web, image: nginx, envFrom: [{secretRef: {name: login}}]}]
-"""
-CLAIM = """
-{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: files}, spec: {resources: {requests: {storage: 3Gi}}}}
-"""
-FILES = WEB.replace(", envFrom: [{secretRef: {name: login}}]", "").replace(
-    "containers:", "volumes: [{name: files, persistentVolumeClaim: {claimName: files}}]\n      containers:"
-)
 
 
 @pytest.fixture
 async def world() -> AsyncIterator[World]:
     async with cluster(1) as started:
         yield started
-
-
-async def apply(world: World, text: str) -> Obj:
-    (obj,) = read(text)
-    obj["metadata"]["namespace"] = "default"
-    return world.first.store.put(await world.first.writer.apply(valid(obj), None))
-
-
-async def sealed(node: Node) -> Body:
-    found = await Contents(node.mesh, node.identity, node.projection).template(envelope_of(node))
-    assert found is not None
-    return found
 
 
 async def test_contents_travel_with_the_template(world: World) -> None:

@@ -1,9 +1,9 @@
 """Seals notes again when their namespace gets another home node."""
 
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 
-from veil.base.types import Digest, Obj, PeerId, namespace_of
+from veil.base.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.errors import VeilError
 from veil.model.manifest.schemas import ANCHORED_KINDS
 from veil.model.store.envelopes import envelope_of
@@ -38,13 +38,15 @@ class NotesResealing:
         self._acting = acting
         self._annotate = annotate
         self._readers: dict[bytes, frozenset[PeerId]] = {}
-        """The home nodes that can read each sealed part, by its digest, as of the last sync."""
+        """The home nodes that can read each sealed part, by its digest, since the last sync of all objects."""
 
-    async def sync(self) -> None:
-        """Checks once each object for which this node is a home node. The next call tries again what has failed."""
+    async def sync(self, among: Collection[ObjectId] | None = None) -> set[ObjectId]:
+        """Checks these objects (None: all) where this node is a home node. Returns those that have to be checked again."""
         cached = self._readers
-        self._readers = {}
-        for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
+        if among is None:
+            self._readers = {}
+        unfinished = set()
+        for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects_among(KINDS[kind], among)):
             envelope = envelope_of(row)
             homes = self._projection.namespace(namespace_of(row.object_id)).homes
             if envelope is None or not (digest := Digest(envelope.steering.notes)) or self._peer not in homes:
@@ -52,10 +54,14 @@ class NotesResealing:
             try:
                 readers = cached.get(digest) or await self._contents.readers(envelope, digest)
                 self._readers[digest] = readers
-                if not readers.issuperset(homes) and self._acting.among(home for home in homes if home in readers) == self._peer:
+                if readers.issuperset(homes):
+                    continue
+                if self._acting.among(home for home in homes if home in readers) == self._peer:
                     await self._seal(envelope)
             except VeilError as error:
                 log.info("the metadata of %s is not sealed to a new home node yet: %s", envelope.name, error.message)
+            unfinished.add(row.object_id)
+        return unfinished
 
     async def _seal(self, envelope: Envelope) -> None:
         live = find_stored(self._store, envelope)

@@ -2,17 +2,17 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 
 from veil.base.concurrency.retries import retrying
-from veil.base.types import NamespaceId, Obj, PeerId, namespace_of
+from veil.base.types import NamespaceId, Obj, ObjectId, PeerId, namespace_of
 from veil.cluster.chain.ports import Registry
 from veil.cluster.channel.remarks import remark
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.model.store.objects import ObjectStore
 from veil.model.store.projection import Projection
 from veil.model.wire.aliases import NameKey
-from veil.model.wire.objects import Envelope, namespace_id
+from veil.model.wire.objects import KINDS, Envelope, namespace_id
 from veil.secrecy.access.access import Access
 from veil.secrecy.objects.metadata.sharing import NotedEnvelope
 from veil.secrecy.objects.names.hiding import with_key
@@ -77,22 +77,34 @@ class KeyAnchoring:
             await self._projection.wait_until(lambda: self._projection.head()[0] >= head.rv, LAG_MAX_S)
         return await retrying(MeshUnavailable, within_s=LAG_MAX_S, most_s=1.0)(self._keys.get, namespace)
 
-    async def sync(self) -> None:
-        """Calls :meth:`seal_to_homes` once for every namespace. Level-triggered."""
-        for live in self._store.list("Namespace"):
-            await self.seal_to_homes(live)
+    async def sync(self, among: Collection[ObjectId] | None = None) -> set[ObjectId]:
+        """Calls :meth:`seal_to_homes` for these Namespaces (None: all). Returns those that have to be checked again."""
+        unfinished = set()
+        for row in self._projection.objects_among(KINDS["Namespace"], among):
+            if (unchecked := self._find_unchecked(namespace_of(row.object_id))) is not None:
+                unfinished.add(row.object_id)
+                if (live := self._store.find("Namespace", "", unchecked[0].name)) is not None:
+                    await self.seal_to_homes(live)
+        return unfinished
 
-    async def seal_to_homes(self, live: Obj) -> Obj:
-        """Seals a Namespace's key again unless all its home nodes can open it, and returns the Namespace."""
-        namespace = namespace_id(live["metadata"]["name"])
+    def _find_unchecked(self, namespace: NamespaceId) -> tuple[Envelope, NameKey] | None:
+        """Returns a Namespace and its key, if this node can seal the key and does not know that all home nodes can open it."""
         space = self._names.namespace_envelope(namespace)
         key = self._names.key(namespace)
         homes = self._homes(namespace)
         if space is None or key is None or not homes.peers or not self._access.is_own(self._peer, namespace):
+            return None
+        return None if self._checked.get(namespace) == (space.steering.sealed_key, homes) else (space, key)
+
+    async def seal_to_homes(self, live: Obj) -> Obj:
+        """Seals a Namespace's key again unless all its home nodes can open it, and returns the Namespace."""
+        namespace = namespace_id(live["metadata"]["name"])
+        if (unchecked := self._find_unchecked(namespace)) is None:
             return live
-        state = space.steering.sealed_key, homes
-        if self._checked.get(namespace) == state or await self._keys.is_sealed_to(homes, space, key):
-            self._checked[namespace] = state
+        space, key = unchecked
+        homes = self._homes(namespace)
+        if await self._keys.is_sealed_to(homes, space, key):
+            self._checked[namespace] = space.steering.sealed_key, homes
             return live
         try:
             return await self._anchor(live, space, key)
