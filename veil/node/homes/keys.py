@@ -5,12 +5,12 @@ Other objects are sealed again for it (:mod:`veil.secrecy.objects.resealing`). F
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from pathlib import Path
 
 from veil.base.durable import replace_file
 from veil.base.identity import Identity, seal
-from veil.base.types import Digest, NamespaceId, Secret, namespace_of
+from veil.base.types import Digest, NamespaceId, ObjectId, Secret, namespace_of
 from veil.errors import VeilError
 from veil.model.store.envelopes import envelope_of
 from veil.model.store.projection import Projection
@@ -45,16 +45,18 @@ class HomeKeys:
         self._sealed_here: set[Digest] = set()
         self._adopted: set[Digest] = set()
         self._take_changes = NodeView(projection, key_epoch=lambda: None).follow_changes()
-        self._known_parts: dict[Digest, Envelope] = {}
+        self._unsealed: set[ObjectId] = set()
+        """The workloads with a part that is not known to be sealed to this node. Each pass looks at them."""
 
     async def sync(self) -> None:
         """Gets the keys that are missing, and forgets those that this node needs no more. Level-triggered."""
         changed = self._take_changes()
-        if changed is None or changed:
-            self._known_parts = self._parts()
-        parts = self._known_parts
+        envelopes = self._envelopes(None if changed is None else self._unsealed.union(changed))
+        parts = {digest: envelope for envelope in envelopes for digest in _digests(envelope)}
         fetched = dict[NamespaceId, Mapping[Digest, bytes]]()
-        self._sealed_here.intersection_update(parts)
+        if changed is None:
+            self._sealed_here.intersection_update(parts)
+        self._unsealed = {envelope.object_id for envelope in envelopes}
         if ended := self._adopted - parts.keys():
             self._contents.lend({}, life=b"", instead_of=ended)
             self._adopted -= ended
@@ -63,20 +65,23 @@ class HomeKeys:
                 await self._complete(parts[digest], digest, fetched)
             except VeilError as error:
                 log.debug("this home node lacks a key of %s: %s", parts[digest].name, error.message)
+        self._unsealed = {envelope.object_id for envelope in envelopes if not self._sealed_here.issuperset(_digests(envelope))}
 
     async def sweep(self) -> None:
         """Deletes the files of the keys that this node needs no more. The view must be complete."""
         if stored := set(self._folder.glob("*")):
-            for path in stored - {self._path(envelope, digest) for digest, envelope in self._parts().items()}:
+            needed = {self._path(envelope, digest) for envelope in self._envelopes(None) for digest in _digests(envelope)}
+            for path in stored - needed:
                 path.unlink()
 
-    def _parts(self) -> dict[Digest, Envelope]:
-        parts: dict[Digest, Envelope] = {}
-        for row in self._projection.objects(KINDS["Workload"]):
+    def _envelopes(self, among: Collection[ObjectId] | None) -> list[Envelope]:
+        """Returns those of the workloads (None: all) for which this node is a home node."""
+        envelopes = []
+        for row in self._projection.objects_among(KINDS["Workload"], among):
             is_home = self._identity.peer_id in self._projection.namespace(namespace_of(row.object_id)).homes
             if is_home and (envelope := envelope_of(row)) is not None:
-                parts |= {Digest(digest): envelope for digest in (envelope.resources, envelope.template) if digest}
-        return parts
+                envelopes.append(envelope)
+        return envelopes
 
     def _path(self, envelope: Envelope, digest: Digest) -> Path:
         return self._folder / (digest + self._projection.life(envelope.object_id).name).hex()
@@ -99,3 +104,7 @@ class HomeKeys:
             await self._contents.adopt(envelope, digest, Secret(key))
             await asyncio.to_thread(replace_file, path, seal(self._identity.peer_id, key))
         self._adopted.add(digest)
+
+
+def _digests(envelope: Envelope) -> list[Digest]:
+    return [Digest(digest) for digest in (envelope.resources, envelope.template) if digest]

@@ -17,6 +17,7 @@ from veil.cluster.chain.records import Right
 from veil.cluster.mesh.ports import PeerState
 from veil.errors import MeshUnavailable
 from veil.model.manifest.withheld import WITHHELD
+from veil.model.store.envelopes import envelope_of
 from veil.model.store.rows import NodeRow
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.nodes import NodeInfo
@@ -302,6 +303,27 @@ async def test_a_later_home_node_opens_older_workloads_also_after_a_restart_alon
     world.homes(world.identity.peer_id)
     assert not await opens_after_a_start()
     assert not list((tmp_path / FOLDER).iterdir())
+
+
+async def test_a_running_home_node_asks_until_it_has_a_key_and_keeps_it_as_long_as_its_workload(
+    scene: Scene, tmp_path: Path
+) -> None:
+    world, site = scene.world, scene.far
+    keys = HomeKeys(tmp_path, site.identity, world.projection, site.contents, site.viewing.keys_of_homes)
+    await keys.sync()
+    world.homes(world.identity.peer_id, world.other.peer_id)
+    world.network.kill(world.identity.peer_id)
+    await keys.sync()
+    world.network.revive(world.identity.peer_id)
+    await keys.sync()
+    (hello,) = map(envelope_of, world.projection.objects(KINDS["Workload"]))
+    assert hello is not None
+    later = await world.workload("later")
+    await keys.sync()
+    assert all(map(site.contents.lent_count, (hello, later)))
+    world.forget("Workload", hello.object_id)
+    await keys.sync()
+    assert [bool(site.contents.lent_count(envelope)) for envelope in (hello, later)] == [False, True]
 
 
 async def test_a_key_that_comes_while_the_workload_is_read_still_opens_it(
