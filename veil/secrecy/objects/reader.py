@@ -65,6 +65,9 @@ FETCHES_AT_ONCE = 64
 LOOK_AGAIN_S = 10.0
 """How often the reader checks what changes without an event: a deleted claim's data expires, and contents arrive."""
 
+NEW_APPEND_S = 10.0
+"""For how long each pass looks for the batch of an append that has just come."""
+
 _KIND_NAMES = {KINDS[kind]: kind for kind in ANCHORED_KINDS}
 
 M = TypeVar("M", bound=Message)
@@ -111,8 +114,10 @@ class ChainReader:
         """The namespace and name of each object in the store."""
         self._annex_of: dict[Key, bytes] = {}
         self._annex_uses = Counter[bytes]()
-        self._placements: dict[Append, bool] = {}
-        """The appends that are shown, and for each whether its leaves are known."""
+        self._placements: dict[int, dict[Append, bool]] = {shard: {} for shard in range(SHARDS)}
+        """The appends of each shard that are shown, and for each whether its leaves are known."""
+        self._last_appends: dict[int, list[LogRow]] = {}
+        """The last append of each shard, if it had any, when the shard was last shown."""
         self._new_until_s: dict[Append, float] = {}
         """Until when each recent append counts as new."""
         self._batches_again_s = 0.0
@@ -487,41 +492,51 @@ class ChainReader:
     async def sync_placements(self) -> None:
         """Shows the newest appends of each shard, with their leaves if this node has the batch (as coordinator or winner).
 
-        Most batches never reach this node. So each call looks for the batches of new appends, and for the others every
-        LOOK_AGAIN_S.
+        Most batches never reach this node. So each call looks at the shards that have changed or have new appends, and at the
+        others every LOOK_AGAIN_S.
         """
         now_s = asyncio.get_running_loop().time()
         checks_all = now_s >= self._batches_again_s
-        newest = (row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN))
-        rows = {_append_key(row): row for row in newest}
         self._new_until_s = {key: until_s for key, until_s in self._new_until_s.items() if now_s < until_s}
-        self._new_until_s |= dict.fromkeys(rows.keys() - self._placements.keys(), now_s + LOOK_AGAIN_S)
-        without_leaves = [
-            row for key, row in rows.items() if not self._placements.get(key) and (checks_all or key in self._new_until_s)
-        ]
+        with_new_appends = {shard for shard, _, _ in self._new_until_s}
+        for shard in range(SHARDS):
+            last = self._projection.newest_appends(shard, 1)
+            if checks_all or shard in with_new_appends or last != self._last_appends.get(shard):
+                await self._sync_shard(shard, now_s, checks_all=checks_all)
+                self._last_appends[shard] = last
+        if checks_all:
+            self._batches_again_s = now_s + LOOK_AGAIN_S
+
+    async def _sync_shard(self, shard: int, now_s: float, *, checks_all: bool) -> None:
+        rows = {_append_key(row): row for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN)}
+        shown = self._placements[shard]
+        self._new_until_s |= dict.fromkeys(rows.keys() - shown.keys(), now_s + NEW_APPEND_S)
+        without_leaves = [row for key, row in rows.items() if not shown.get(key) and (checks_all or key in self._new_until_s)]
         batches = [(row, await self._read_content(row.data, LeafBatch)) for row in without_leaves]
         with self._store.batch(hurried=False):
             for row, batch in batches:
                 self._show_append(row, batch)
-            if checks_all or self._placements.keys() != rows.keys():
-                self._keep_only_appends(rows.keys())
-        if checks_all:
-            self._batches_again_s = now_s + LOOK_AGAIN_S
+            if checks_all or shown.keys() != rows.keys():
+                self._keep_only_appends(shard, rows.keys())
 
-    def _keep_only_appends(self, appends: Container[Append]) -> None:
-        self._placements = {key: has_leaves for key, has_leaves in self._placements.items() if key in appends}
-        for obj in self._store.list("Placement"):
+    def _keep_only_appends(self, shard: int, appends: Container[Append]) -> None:
+        self._placements[shard] = {key: has_leaves for key, has_leaves in self._placements[shard].items() if key in appends}
+        for obj in self._store.grouped("Placement", _shard_of).of(shard):
             spec = obj["spec"]
-            if (spec["shard"], spec["sequence"], Digest(bytes.fromhex(spec["root"]))) not in appends:
+            if (shard, spec["sequence"], Digest(bytes.fromhex(spec["root"]))) not in appends:
                 self._store.delete("Placement", "", obj["metadata"]["name"])
 
     def _show_append(self, row: LogRow, batch: LeafBatch | None) -> None:
-        if batch is None and _append_key(row) in self._placements:
+        if batch is None and _append_key(row) in self._placements[row.shard]:
             return
         names = [self._store.put(obj)["metadata"]["name"] for obj in placements(row, batch)]
         for name in {obj["metadata"]["name"] for obj in placements(row, None)}.difference(names):
             self._store.delete("Placement", "", name)  # it stood for the leaves while they were not here
-        self._placements[_append_key(row)] = batch is not None
+        self._placements[row.shard][_append_key(row)] = batch is not None
+
+
+def _shard_of(placement: Obj) -> int:
+    return int(placement["spec"]["shard"])
 
 
 def _is_local(obj: Obj) -> bool:

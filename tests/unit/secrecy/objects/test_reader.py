@@ -300,6 +300,27 @@ async def test_the_batches_of_old_appends_are_looked_for_now_and_then(world: Wor
         await asyncio.sleep(LOOK_AGAIN_S + 1)
 
 
+async def test_a_quiet_shard_shows_its_next_append_and_a_reorg_at_once(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.secrecy.objects.reader.NEW_APPEND_S", 0.0)
+
+    async def shown() -> list[str]:
+        await world.reader.sync_placements()
+        return [obj["metadata"]["name"] for obj in world.store.list("Placement")]
+
+    monkeypatch.setattr("veil.secrecy.objects.reader.PLACEMENTS_SHOWN", 2)
+    world.append(4, 1, sha256(b"a batch"))
+    assert await shown() == ["4-1"]
+    block = world.projection.finality("latest")
+    for sequence in (1, 2, 3):
+        world.append(3, sequence, sha256(b"a batch"))
+    assert await shown() == ["3-2", "3-3", "4-1"]
+    world.append(3, 4, sha256(b"a batch"))
+    assert await shown() == ["3-3", "3-4", "4-1"]
+    with world.projection.batch() as writer:
+        writer.rollback(block)
+    assert await shown() == ["4-1"]
+
+
 async def test_an_append_is_no_reason_to_look_at_objects(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     await world.workload()
     await world.reader.sync()
