@@ -56,6 +56,9 @@ class PlacePoolsCapability(Capability):
         self._has_news = False
         self._running: dict[ObjectId, tuple[PlacePool, asyncio.Task[None]]] = {}
         self._left_over: set[ObjectId] = set()
+        self._possible_pools: set[ObjectId] = set()
+        """The workloads that were pools at the last sweep, or were written since."""
+        node.projection.subscribe_objects(self._on_row)
         node.store.subscribe("Instance", self._on_instance_event)
         placement.follow_unshown(self._on_unshown_report)
         placement.follow_queue(self._on_queue_report)
@@ -68,6 +71,11 @@ class PlacePoolsCapability(Capability):
 
     async def close(self) -> None:
         await cancel_and_wait(*(task for _, task in self._running.values()))
+
+    def _on_row(self, key: tuple[int, ObjectId]) -> None:
+        kind, object_id = key
+        if kind == WORKLOAD:
+            self._possible_pools.add(object_id)
 
     def _on_unshown_report(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:
@@ -130,10 +138,10 @@ class PlacePoolsCapability(Capability):
 
     async def _sweep(self) -> None:
         """Deletes abandoned pools: those that were on the chain at two sweeps in a row, and that this process does not run."""
-        envelopes = filter(None, map(envelope_of, self._node.projection.objects(WORKLOAD)))
-        pools = {
-            envelope.object_id: envelope for envelope in envelopes if envelope.pool and self._node.acting.acts(envelope.namespace)
-        }
+        rows = filter(None, (self._node.projection.object(WORKLOAD, object_id) for object_id in self._possible_pools))
+        envelopes = [envelope for envelope in map(envelope_of, rows) if envelope is not None and envelope.pool]
+        self._possible_pools = {envelope.object_id for envelope in envelopes}
+        pools = {envelope.object_id: envelope for envelope in envelopes if self._node.acting.acts(envelope.namespace)}
         before = self._left_over
         self._left_over = pools.keys() - self._running.keys()
         for pool_id in before & self._left_over:

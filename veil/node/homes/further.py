@@ -34,7 +34,7 @@ class FurtherHomes:
 
     async def sync(self) -> None:
         """Adds machines that run, and drops those that have left. Level-triggered. Raises what the chain does."""
-        for obj in filter(has_automatic_homes, self._store.list("Namespace")):
+        for obj in self._store.grouped("Namespace", has_automatic_homes).of(True):
             name = obj["metadata"]["name"]
             namespace = namespace_id(name)
             if (

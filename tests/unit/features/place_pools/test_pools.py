@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from tests.unit.node.world import World
 from veil.base.types import ReplicaKey
 from veil.errors import ChainUnavailable
 from veil.features.place_pools import capability
@@ -168,3 +169,18 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     await asyncio.sleep(0)
     await home.close()
     assert node.writers.writer.create_without_template.await_count == pools
+
+
+async def test_a_pool_that_was_written_before_this_node_acts_is_swept():
+    world = await World().start()
+    node = Mock(**{"writers.writer": AsyncMock(), "state.projection": world.projection, "state.acting.acts.return_value": False})
+    sweep = capability.PlacePoolsCapability(ports_for("place_pools", node)).loops()[1].work
+    await sweep()
+    pool = envelope_for(ALIKE, bytes(16))
+    world.anchor("Workload", pool.object_id, encode_envelope(pool))
+    await world.workload()
+    await sweep()
+    node.state.acting.acts.return_value = True
+    for deletions in (0, 1, 2):  # a deletion that leaves the pool on the chain is repeated
+        await sweep()
+        assert node.writers.writer.delete.await_count == deletions

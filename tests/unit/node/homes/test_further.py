@@ -80,6 +80,14 @@ async def test_own_machines_are_added_up_to_three_and_one_that_has_left_is_repla
     assert await lab.homes("default") == [0]
 
 
+async def test_a_namespace_that_gets_the_label_later_is_completed(lab):
+    await lab.apply("veil-founding", {"other": "label"})
+    lab.start(1)
+    assert await lab.homes() == [0]
+    await lab.apply("veil-founding", {LABEL: AUTOMATIC})
+    assert await lab.homes() == [0, 1]
+
+
 @pytest.mark.parametrize("is_added", [False, True])
 async def test_the_owners_list_stays(lab, is_added):
     lab.start(1)

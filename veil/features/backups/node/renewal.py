@@ -21,5 +21,9 @@ async def renew_rules(store: FeatureStore, clock: Clock, apply: Callable[[Admitt
         if (rules := rules_to_renew(owner, store, clock.now_s())) is not None:
             await apply(Admitted.of(as_record(owner["metadata"]["namespace"], rules_name(rules.kind, rules.name), rules)), None)
 
-    owners = [obj for kind in (CLAIM, "Workload") for obj in store.list(kind) if backup_rules(obj) and not is_terminating(obj)]
+    owners = [obj for kind in (CLAIM, "Workload") for obj in store.grouped(kind, _has_rules).of(True)]
     await reconcile_each(owners, renew, for_what="the rule for its backups")
+
+
+def _has_rules(obj: Obj) -> bool:
+    return bool(backup_rules(obj)) and not is_terminating(obj)

@@ -19,7 +19,7 @@ from veil.model.store.projection import Projection
 from veil.model.store.rows import ObjectRow
 from veil.model.wire.codec import encode
 from veil.model.wire.compatibility import RESTRICTIONS
-from veil.model.wire.objects import ENVELOPE_MAX_BYTES, Envelope, namespace_id
+from veil.model.wire.objects import ENVELOPE_MAX_BYTES, Envelope
 from veil.model.wire.peers.restrictions import Restriction, restriction_id
 from veil.model.wire.policy import has_standby_channel, least_version_in
 from veil.model.wire.signed import sign
@@ -152,8 +152,10 @@ class RestrictionWriter:
         """Writes the Namespaces that have a restriction, and deletes the objects of those that have ended. Level-triggered."""
         if self.chain.standstill is not None:
             return
-        for live in self.store.list("Namespace"):
-            namespace = namespace_id(live["metadata"]["name"])
+        for namespace in self.projection.restricted_namespaces():
+            space = self.projection.names.namespace_envelope(namespace)
+            if space is None or (live := self.store.find("Namespace", "", space.name)) is None:
+                continue
             try:
                 if self.projection.restriction(namespace) is not None and self._is_owner(namespace):
                     await self._complete(namespace, live)

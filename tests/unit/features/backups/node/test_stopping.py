@@ -59,6 +59,7 @@ async def test_copies_go_on_after_all_config_maps_were_deleted(name: str) -> Non
         await home.claim()
     else:
         await home.adopt(await home.statefulset({"data": [place_of(OLD)]}))
+    await renew_rules(home.store, home.clock, home.apply)  # the owners do not change after this pass
     for record in home.store.list(RECORD):
         await home.delete(record)
     assert seen(home, name) == [("False", "RuleMissing"), 1]

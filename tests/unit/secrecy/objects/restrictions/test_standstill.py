@@ -471,6 +471,18 @@ async def test_it_counts_until_the_registry_has_all_of_it(scene: Scene, monkeypa
     await scene.assert_on_chain_alone(AFTER)
 
 
+async def test_it_reaches_the_chain_once_the_node_shows_its_namespace(scene: Scene) -> None:
+    await scene.patch(NARROW)
+    scene.world.ledger.go_on()
+    await scene.settle()
+    node = scene.world.first
+    node.store.delete("Namespace", "", "default")
+    await node.writer.restrictions.sync()
+    assert await node.chain.rights_of(SPACE, LAB) == Right.ALL
+    await scene.go_on()
+    await scene.assert_on_chain_alone(AFTER)
+
+
 async def test_its_way_onto_the_chain_brings_back_no_right_that_a_command_has_revoked(scene: Scene) -> None:
     chain = scene.world.first.chain
     scene.world.ledger.go_on()
