@@ -22,13 +22,12 @@ from veil.secrecy.placement.status_reader import StatusReader
 
 SIZES = {"objects": 30, "replicas": 20, "namespaces": 10, "history": 200}
 
-STILL_SCANNING = {
-    "objects": ("copies of contents", "demand for the key epoch", "rules for backups", "orders", "home keys", "pools left over"),
-    "replicas": ("copies of contents",),
-    "namespaces": ("copies of contents", "restrictions", "further homes"),
-    "history": ("show placements",),
-}
-"""These loops grow with that size, and are not run."""
+STILL_SCANNING = ("orders",)
+"""This loop counts all workloads once a minute, and is not run.
+
+Each count is a record: it notes that an order still stands, and an order lingers from its last count. Lenders' hours are checked
+against the result, so an order that a pass skips would end too early, and honest hours would be disputed.
+"""
 
 LINES_EACH_MAX = {"objects": 3, "replicas": 30, "namespaces": 20, "history": 3}
 """How many lines one more of each may cost within ten seconds, without renewals.
@@ -68,10 +67,10 @@ async def lines_in_all_roles(size: str, count: int) -> tuple[float, float]:
 
 
 def lines_for_each_more(size: str, monkeypatch: pytest.MonkeyPatch) -> list[float]:
-    monkeypatch.setattr(made_up, "LEFT_OUT", (*made_up.LEFT_OUT, *STILL_SCANNING[size]))
+    monkeypatch.setattr(made_up, "LEFT_OUT", (*made_up.LEFT_OUT, *STILL_SCANNING))
     monkeypatch.setattr(controller, "SWEEP_S", controller.SWEEP_MAX_S)  # as in a large cluster
     monkeypatch.setattr(events, "PRUNE_EVERY_S", 600.0)  # it goes through all Events, of which there are TOTAL_MAX at most
-    monkeypatch.setattr(reader, "LOOK_AGAIN_S", 600.0)  # it goes through all namespaces
+    monkeypatch.setattr(reader, "LOOK_AGAIN_S", 600.0)  # it goes through all namespaces, and the appends that are shown
     few, many = (in_virtual_time(lines_in_all_roles(size, factor * SIZES[size])) for factor in (1, 10))
     return [(more - less - TICK_LINES) / (9 * SIZES[size]) for less, more in zip(few, many, strict=True)]
 
