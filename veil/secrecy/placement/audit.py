@@ -25,6 +25,7 @@ from veil.errors import (
 from veil.model.store.rows import LogRow
 from veil.model.wire.codec import sha256
 from veil.model.wire.merkle import leaf_hash, root_of
+from veil.model.wire.objects import demand_id
 from veil.model.wire.placement.home import HomeOffer
 from veil.model.wire.placement.marks import MarkTranscript
 from veil.model.wire.placement.rounds import (
@@ -50,7 +51,7 @@ from veil.secrecy.placement.messages import read_commits, read_round
 from veil.secrecy.placement.ports import EpochParts
 from veil.secrecy.placement.rules.decision import candidates_in_order, shown_max
 from veil.secrecy.placement.rules.draws import read_result
-from veil.secrecy.placement.rules.eligibility import WORKLOAD, find_demand, find_workload
+from veil.secrecy.placement.rules.eligibility import DEMAND, WORKLOAD, find_demand, find_workload
 from veil.secrecy.placement.rules.home import own_nodes
 from veil.secrecy.placement.rules.marks import is_marked, open_mark, read_parts
 from veil.secrecy.placement.rules.ranking import shard_of
@@ -400,9 +401,8 @@ def _check_inputs(case: _Case) -> Result | None:
     except (SignatureInvalid, WireInvalid) as error:
         return Result("inputs", CheckState.LIE, f"the inputs hold an invalid commitment: {error.message}", (case.coordinator,))
     digests = list(case.commits.values())
-    copied = tuple(peer for index, (peer, digest) in enumerate(case.commits.items()) if digest in digests[:index])
-    if copied:
-        return Result("inputs", CheckState.LIE, "a candidate committed to another candidate's ciphertext", copied)
+    if len(set(digests)) < len(digests):  # their order does not show which one has copied
+        return Result("inputs", CheckState.LIE, "a candidate committed to another candidate's ciphertext")
     return Result("inputs", CheckState.OK, f"{len(digests)} candidates signed the commitments")
 
 
@@ -473,9 +473,12 @@ def _check_demand(case: _Case) -> Result | None:
         return Result("demand", CheckState.SKIPPED, "the chain no longer has that generation or its demand")
     if demand.resources != workload.envelope.resources:
         return Result("demand", CheckState.SKIPPED, "the workload's demand is being replaced")
-    if demand.demand != opened.demand:
-        return Result("demand", CheckState.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
-    return Result("demand", CheckState.OK, "the round decided about the workload's demand on the chain")
+    if demand.demand == opened.demand:
+        return Result("demand", CheckState.OK, "the round decided about the workload's demand on the chain")
+    row = case.local.view.object(DEMAND, demand_id(object_id, opened.epoch))
+    if row is None or row.generation > 1 or row.block > workload.block:  # an editor may have replaced it after the round
+        return Result("demand", CheckState.MISSING, "the chain has another demand now, and does not show the one of that time")
+    return Result("demand", CheckState.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
 
 
 # the decision

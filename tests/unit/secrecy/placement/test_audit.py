@@ -179,7 +179,7 @@ def test_inputs_with_a_forged_commitment_are_a_lie_of_the_coordinator():
     assert lies(report)["inputs"] == (scene.coordinator,)
 
 
-def test_a_commitment_to_anothers_ciphertext_is_a_lie_of_the_later_candidate():
+def test_a_commitment_to_anothers_ciphertext_is_a_lie_that_names_neither_candidate():
     scene = Scene()
     inputs = open_signed(scene.kept.inputs, CLUSTER, Inputs)
     first, second, *rest = inputs.commits
@@ -188,7 +188,7 @@ def test_a_commitment_to_anothers_ciphertext_is_a_lie_of_the_later_candidate():
     copy = scene.sign(copier, Commit(round=scene.table.round, telemetry=copied))
     forged = scene.sign(scene.table.coordinator, changed(inputs, commits=(first, copy, *rest)))
     report = scene.audit(coordinator=changed(scene.kept, inputs=forged), member=None, in_committee=False)
-    assert lies(report)["inputs"] == (second.signer,)
+    assert lies(report)["inputs"] == ()
 
 
 def test_a_coordinator_that_shows_other_inputs_than_it_sent_is_caught_by_its_own_signature():
@@ -220,6 +220,17 @@ def test_a_round_about_another_demand_is_a_lie_of_the_coordinator():
     forged = scene.sign(scene.table.coordinator, changed(scene.opened, demand=bytes(32)))
     report = scene.audit(coordinator=changed(scene.kept, open=forged), member=None, in_committee=False)
     assert lies(report)["demand"] == (scene.coordinator,)
+
+
+@pytest.mark.parametrize("raised", ["generation", "block"])
+def test_a_demand_that_an_editor_may_have_replaced_accuses_no_coordinator(raised):
+    scene = Scene()
+    evidence = scene.evidence()
+    scene.table.workload.demand = bytes(32)
+    _, demand = scene.table.workload.rows()
+    scene.table.view.add(replace(demand, **{raised: getattr(demand, raised) + 1}))
+    report = audit(scene.table.local(scene.auditor), evidence)
+    assert (states(report)["demand"], report.liars) == (CheckState.MISSING, ())
 
 
 def test_the_demand_of_a_workload_that_has_moved_on_is_not_judged():
