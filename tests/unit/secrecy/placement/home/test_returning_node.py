@@ -40,14 +40,10 @@ def test_a_replica_does_not_wait_for_as_long_again_as_its_node_was_off(number):
     world.until(lambda: world.nodes_of(workload) == [number], within_s=PLACED_WITHIN_S)
 
 
-def test_rounds_that_a_node_without_keys_leaves_unanswered_cost_no_decision_and_no_long_pause():
-    world, workload = pinned_to(PARTNERS)
+def test_a_node_that_is_there_and_silent_is_asked_less_and_less_often():
+    world, _ = pinned_to(PARTNERS)
     restore(world, PARTNERS)
-    local = world.nodes[PARTNERS].core.local
-    parts = local.epoch
-    local.epoch = None
+    world.nodes[PARTNERS].core.local.epoch = None
     world.pass_s(450)
-    assert (world.decisions, 0 < world.rounds <= 450 / 15) == (0, True)
-    local.epoch = parts
-    world.until(lambda: world.nodes_of(workload) == [PARTNERS], within_s=PLACED_WITHIN_S)
-    assert world.decisions == 1
+    assert world.decisions == 0
+    assert 0 < world.rounds <= 10

@@ -150,12 +150,15 @@ class UnplacedReplicas:
         return effects
 
     def _waits_for_node(self, group: list[BacklogEntry], workload: AnchoredWorkload, reason: str) -> bool:
-        """True if the attempt has cost no decision, and the eligible nodes that could take ``group`` are gone or silent."""
+        """True if the attempt has cost no decision, and the eligible nodes that could take ``group`` are gone.
+
+        A node that is there and silent does not count: it may spend a pad on each round.
+        """
         if reason not in (reasons.NO_CANDIDATES, reasons.NO_NODE_FITS) or any(entry.decisions for entry in group):
             return False
         place = workload.envelope.steering.place(group[0].wanted.replica)
         nodes = [peer for peer in eligible_nodes(self.local.view, workload.envelope) if not place or is_at(place, peer)]
-        return bool(nodes) and (reason == reasons.NO_CANDIDATES or all(map(self.local.is_gone, nodes)))
+        return bool(nodes) and all(map(self.local.is_gone, nodes))
 
     def _explain(
         self, entry: BacklogEntry, workload: AnchoredWorkload | None, tally: Tally, reason: str, message: str
