@@ -47,14 +47,19 @@ class HomeKeys:
         self._take_changes = NodeView(projection, key_epoch=lambda: None).follow_changes()
         self._unsealed: set[ObjectId] = set()
         """The workloads with a part that is not known to be sealed to this node. Each pass looks at them."""
+        self._has_lost_changes = False
+        """True after a pass that could not read the workloads that had changed."""
 
     async def sync(self) -> None:
         """Gets the keys that are missing, and forgets those that this node needs no more. Level-triggered."""
         changed = self._take_changes()
-        envelopes = self._envelopes(None if changed is None else self._unsealed.union(changed))
+        among = None if changed is None or self._has_lost_changes else self._unsealed.union(changed)
+        self._has_lost_changes = True
+        envelopes = self._envelopes(among)
+        self._has_lost_changes = False
         parts = {digest: envelope for envelope in envelopes for digest in _digests(envelope)}
         fetched = dict[NamespaceId, Mapping[Digest, bytes]]()
-        if changed is None:
+        if among is None:
             self._sealed_here.intersection_update(parts)
         self._unsealed = {envelope.object_id for envelope in envelopes}
         if ended := self._adopted - parts.keys():

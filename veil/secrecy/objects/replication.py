@@ -59,14 +59,17 @@ class Replication:
         all_digests = {digest for _, _, digests in own_objects for digest in digests}
         await self._copies.find_holders(all_digests)
         under_replicated = self._copies.under_replicated(all_digests)
+        unfinished = set()
         for envelope, homes, digests in own_objects:
             complete = under_replicated.isdisjoint(digests) or await self._copies.complete(digests, homes)
+            if not complete:
+                unfinished.add(envelope.object_id)
             if envelope.kind == "Workload":
                 self._set_condition(envelope, complete)
         if among is None:
             self._copies.forget(but=all_digests)
         lacking = self._copies.under_replicated(under_replicated)
-        return {envelope.object_id for envelope, _, digests in own_objects if not lacking.isdisjoint(digests)}
+        return unfinished | {envelope.object_id for envelope, _, digests in own_objects if not lacking.isdisjoint(digests)}
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
         digests = [
