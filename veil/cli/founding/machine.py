@@ -68,6 +68,10 @@ from veil.secrecy.fhe.evaluation import installed
 from veil.secrecy.homes.automatic import AUTOMATIC, LABEL
 
 POLL_S = 1.0
+POLL_FIRST_S = 0.1
+POLL_SHARE = 0.05
+"""A step that waits for no person asks again after this share of its time so far, from POLL_FIRST_S up to POLL_S."""
+
 NOTE_S = 10.0
 """The shortest time between two notes on what a step waits for. A note is printed only if that has changed."""
 
@@ -302,7 +306,7 @@ class NewMachine:
         is_systemd = isinstance(self._services, SystemdServices)
         stop = "run `systemctl stop veil-chain veil-node`" if is_systemd else "end the processes of the chain and the node"
         if stored_proxy.has_proxy():
-            return f"If this site has another proxy, {stop}, export HTTPS_PROXY, and run this command again"
+            return f"If this site has another proxy, {stop}, export HTTPS_PROXY (empty for none), and run this command again"
         return f"This restore has no proxy. If this site needs one, {stop}, export HTTPS_PROXY, and run this command again"
 
     async def _has_invited_block(self) -> bool:
@@ -417,7 +421,8 @@ class NewMachine:
         With ``at_once`` each change is printed without delay, because a person has to act.
         """
         last_note = ""
-        last_note_s = time.monotonic()
+        began_s = time.monotonic()
+        last_note_s = began_s
         with self.steps.step(what):
             while True:
                 try:
@@ -432,7 +437,8 @@ class NewMachine:
                     last_note_s = time.monotonic()
                 elif waited_s > PATIENCE_S:
                     raise DeadlineExceeded(f"still waiting: {missing}", hint=f"{hint}, and run the same command again")
-                await asyncio.sleep(POLL_S)
+                pause_s = min(max(POLL_FIRST_S, POLL_SHARE * (time.monotonic() - began_s)), POLL_S)
+                await asyncio.sleep(POLL_S if at_once else pause_s)
 
     def make_kubeconfig_default(self) -> None:
         """Makes the node's kubeconfig the user's default, if there is none."""

@@ -141,7 +141,10 @@ class RestoredMachine:
             hint = "leave out --address to go on, or move it first (docs/how-to/look-after-a-node.md#move-it)"
             raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
         machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
-        await machine.prepare(None if stored_proxy.is_proxy_declined() else self._head.proxy)
+        is_declined = stored_proxy.is_proxy_declined()
+        if is_declined and self._head.proxy and not no_systemd:  # an earlier run may have stored it
+            stored_proxy.forget_proxy(self._head.proxy)
+        await machine.prepare(None if is_declined else self._head.proxy)
         if answers.runs_chain:
             await machine.start_chain()
         if ENV_FILE in self._entries:

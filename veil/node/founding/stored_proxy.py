@@ -58,5 +58,12 @@ def store_proxy() -> bool:
     return True
 
 
+def forget_proxy(variables: Mapping[str, str]) -> None:
+    """Empties the services' proxy if it is the one in ``variables``. Raises ConfigInvalid, OSError."""
+    stored = stored_proxy()
+    if any(stored.get(name) and stored[name] in variables.values() for name in ("HTTPS_PROXY", "https_proxy")):
+        replace_file(FILE, env_file.with_values(env_file.decoded(FILE.read_bytes()), dict.fromkeys(stored, "")).encode())
+
+
 def _own_value(name: str) -> str:
     return os.environ.get(name.lower(), os.environ.get(name, ""))
