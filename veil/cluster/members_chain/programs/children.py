@@ -23,8 +23,11 @@ STOP_DEADLINE_S = 20.0
 START_POLL_S = 0.1
 LINE_MAX = 500
 
-_VARIABLES = {"GETH_CRYPTO_KZG_LAZY": "true"}
-"""Spares geth the tables for blobs, which this chain lacks. An older geth ignores the variable, and would refuse the flag."""
+_VARIABLES = {"geth": {"GETH_CRYPTO_KZG_LAZY": "true"}, "cometbft": {"GOMAXPROCS": "1"}}
+"""geth does without the tables for blobs, which this chain lacks. An older geth ignores the variable, and would refuse the flag.
+
+CometBFT polls its peers, and with more threads each poll would wake several of them.
+"""
 
 _GAVE_UP = "CONSENSUS FAILURE"
 """CometBFT says this when it cannot write, and then stays alive without making blocks."""
@@ -49,7 +52,7 @@ async def running(
         user.give(pipe.fileno())
         process = await subprocesses.start(
             *user.command(program(name), *arguments),
-            env=child.environment() | _VARIABLES,
+            env=child.environment() | _VARIABLES.get(name, {}),
             cwd=folder,
             stdin=pipe,
             stdout=subprocess.PIPE,
