@@ -44,7 +44,7 @@ test-sizes: setup ## the JVM, Node, Go, Python and PostgreSQL size themselves in
 test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVisor in runc's place (fetches Debian's runsc, 6 MB; root)
 	@VEIL_TEST_GVISOR=1 $(PYTEST) tests/integration/runtime -k gvisor
 
-test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, a member that evaluates, and a node without Concrete (a quarter of an hour)
+test-install: setup .setup/oidc ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, a member that evaluates, and a node without Concrete (a quarter of an hour)
 	@$(PYTEST) -s tests/install
 
 test-processors: setup .setup/arm64 ## one digest under QEMU's Haswell, EPYC and Neoverse; an emulated arm64 node joins, takes a seat and wins a replica (a quarter of an hour, on an idle machine; root)
