@@ -5,7 +5,7 @@ Other objects are sealed again for it (:mod:`veil.secrecy.objects.resealing`). F
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from pathlib import Path
 
 from veil.base.durable import replace_file
@@ -42,7 +42,8 @@ class HomeKeys:
         self._projection = projection
         self._contents = contents
         self._fetch = fetch
-        self._sealed_here: set[Digest] = set()
+        self._sealed_here: dict[ObjectId, set[Digest]] = {}
+        """The present parts of each workload that are known to be sealed to this node."""
         self._adopted: set[Digest] = set()
         self._take_changes = NodeView(projection, key_epoch=lambda: None).follow_changes()
         self._unsealed: set[ObjectId] = set()
@@ -57,20 +58,30 @@ class HomeKeys:
         self._has_lost_changes = True
         envelopes = self._envelopes(among)
         self._has_lost_changes = False
-        parts = {digest: envelope for envelope in envelopes for digest in _digests(envelope)}
+        parts = {digest for envelope in envelopes for digest in _digests(envelope)}
         fetched = dict[NamespaceId, Mapping[Digest, bytes]]()
-        if among is None:
-            self._sealed_here.intersection_update(parts)
+        self._forget_replaced(envelopes, among)
         self._unsealed = {envelope.object_id for envelope in envelopes}
-        if ended := self._adopted - parts.keys():
+        if ended := self._adopted - parts:
             self._contents.lend({}, life=b"", instead_of=ended)
             self._adopted -= ended
-        for digest in parts.keys() - self._sealed_here:
-            try:
-                await self._complete(parts[digest], digest, fetched)
-            except VeilError as error:
-                log.debug("this home node lacks a key of %s: %s", parts[digest].name, error.message)
-        self._unsealed = {envelope.object_id for envelope in envelopes if not self._sealed_here.issuperset(_digests(envelope))}
+        for envelope in envelopes:
+            for digest in self._unsealed_parts(envelope):
+                try:
+                    await self._complete(envelope, digest, fetched)
+                except VeilError as error:
+                    log.debug("this home node lacks a key of %s: %s", envelope.name, error.message)
+        self._unsealed = {envelope.object_id for envelope in envelopes if self._unsealed_parts(envelope)}
+
+    def _forget_replaced(self, envelopes: Iterable[Envelope], among: Collection[ObjectId] | None) -> None:
+        """Forgets the parts that the workloads ``among`` (None: all) do not have in ``envelopes``."""
+        workloads = list(self._sealed_here) if among is None else among
+        before = {workload: self._sealed_here.pop(workload, set()) for workload in workloads}
+        for envelope in envelopes:
+            self._sealed_here[envelope.object_id] = before.get(envelope.object_id, set()).intersection(_digests(envelope))
+
+    def _unsealed_parts(self, envelope: Envelope) -> set[Digest]:
+        return set(_digests(envelope)) - self._sealed_here[envelope.object_id]
 
     async def sweep(self) -> None:
         """Deletes the files of the keys that this node needs no more. The view must be complete."""
@@ -95,7 +106,7 @@ class HomeKeys:
         if digest in self._adopted and await self._contents.key(envelope, digest):
             return
         if self._identity.peer_id in await self._contents.readers(envelope, digest):
-            self._sealed_here.add(digest)
+            self._sealed_here[envelope.object_id].add(digest)
             return
         namespace = namespace_of(envelope.object_id)
         path = self._path(envelope, digest)
