@@ -20,8 +20,8 @@ AT_ONCE = 32
 WARM_UP = range(68)
 """After these batches every shard shows as many Placements as it ever will. Caches are emptied with every fourth."""
 
-MEASURED = range(68, 124)
-"""These end within the same term: a new one changes which shards the node coordinates."""
+MEASURED = range(68, 96), range(96, 124)
+"""These two halves end within the same term: a new one changes which shards the node coordinates."""
 
 REST_S = 700
 """After this time no lease or order of a deleted workload is left."""
@@ -68,10 +68,17 @@ async def _churn(cluster: MadeUpCluster, numbers: range) -> tuple[int, Counter[s
 
 
 async def measure_growth() -> HeapGrowth:
-    """Compares the heap at rest after a warm-up, and after further runs. What shrinks does not offset what grows."""
+    """Compares the heap at rest after a warm-up, and after each half of the further runs.
+
+    A part grows by the smaller of its two gains: a leak has both, and a cache that happens to be fuller has one. What shrinks
+    does not offset what grows.
+    """
+    first, second = MEASURED
     with tempfile.TemporaryDirectory(prefix="veil-year-") as directory:
         async with made_up_cluster(Path(directory), 3) as cluster:
             start_bytes = heap_of(cluster).total()
             _, warm = await _churn(cluster, WARM_UP)
-            fullest_bytes, end = await _churn(cluster, MEASURED)
-    return HeapGrowth(fullest_bytes - start_bytes, (end - warm).total() / (len(MEASURED) * AT_ONCE))
+            _, middle = await _churn(cluster, first)
+            fullest_bytes, end = await _churn(cluster, second)
+    gains = (middle - warm) & (end - middle)
+    return HeapGrowth(fullest_bytes - start_bytes, gains.total() / (len(second) * AT_ONCE))
