@@ -58,11 +58,13 @@ def store_proxy() -> bool:
     return True
 
 
-def forget_proxy(variables: Mapping[str, str]) -> None:
-    """Empties the services' proxy if it is the one in ``variables``. Raises ConfigInvalid, OSError."""
+def forget_proxy() -> bool:
+    """Empties the services' proxy. Returns True if they had one. Raises ConfigInvalid, OSError."""
     stored = stored_proxy()
-    if any(stored.get(name) and stored[name] in variables.values() for name in ("HTTPS_PROXY", "https_proxy")):
-        replace_file(FILE, env_file.with_values(env_file.decoded(FILE.read_bytes()), dict.fromkeys(stored, "")).encode())
+    if not any(stored.values()):
+        return False
+    replace_file(FILE, env_file.with_values(env_file.decoded(FILE.read_bytes()), dict.fromkeys(stored, "")).encode())
+    return True
 
 
 def _own_value(name: str) -> str:

@@ -85,14 +85,14 @@ async def test_the_backups_proxy_is_used_unless_the_shell_or_the_machine_has_its
 
 
 @pytest.mark.parametrize("on_machine", [OLD, NEW])
-async def test_a_later_run_can_decline_the_backups_proxy_and_no_other(old: Path, on_machine: dict[str, str]) -> None:
+async def test_a_later_run_can_decline_the_proxy_that_an_earlier_one_stored(old: Path, on_machine: dict[str, str]) -> None:
     backup = backup_of(old, OLD)
     store(on_machine)
     os.environ["HTTPS_PROXY"] = ""
     with suppress(DeadlineExceeded):
         await restore(old, backup)
-    assert stored_proxy.stored_proxy().get("HTTPS_PROXY", "") == ("" if on_machine is OLD else NEW["HTTPS_PROXY"])
-    assert stored_proxy.has_proxy() == (on_machine is NEW)
+    assert not any(stored_proxy.stored_proxy().values())
+    assert not stored_proxy.has_proxy()
 
 
 async def test_plain_processes_inherit_the_backups_proxy_and_no_other_variable(old: Path) -> None:
