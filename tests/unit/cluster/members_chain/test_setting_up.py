@@ -63,7 +63,7 @@ def test_a_link_in_the_programs_folder_leads_the_service_to_no_file_of_root(tmp_
     assert (key.read_bytes(), key.stat().st_uid) == (b"secret", 0)
 
 
-@pytest.mark.parametrize(("peers", "pause"), [(0, "20ms"), (2, "20ms"), (6, "30ms"), (40, "100ms")])
+@pytest.mark.parametrize(("peers", "pause"), [(0, "30ms"), (2, "30ms"), (10, "50ms"), (40, "100ms")])
 def test_each_start_sets_the_pause_of_gossip_by_the_known_peers(tmp_path: Path, peers: int, pause: str) -> None:
     files = ChainFiles(tmp_path)
     genesis = make_genesis(tmp_path, "ours", REGISTRY, [])

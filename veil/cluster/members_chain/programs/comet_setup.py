@@ -20,7 +20,7 @@ from veil.cluster.members_chain.rules.power import powers_of
 EVIDENCE_MAX_BYTES = 1 << 20
 
 GOSSIP_PEER_MS = 5
-GOSSIP_LEAST_MS = 20
+GOSSIP_LEAST_MS = 30
 GOSSIP_MOST_MS = 100
 """CometBFT polls for what each peer lacks, also at rest, and a block waits for three such polls.
 
