@@ -9,8 +9,8 @@ from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.unit.node.records.home import Home
 from tests.unit.secrecy.objects.at_home.clinic import clinic, listing
-from tests.unit.secrecy.objects.copied import applied, back, condition, holders, lost, named
 from tests.unit.secrecy.objects.referring import CLAIM, FILES, SECRET, WEB, apply, sealed
+from tests.unit.secrecy.objects.replication.copied import applied, back, condition, holders, lost, named
 from tests.unit.secrecy.objects.world import EPOCH, HELLO, cluster
 from veil.errors import MeshUnavailable
 from veil.model.store.envelopes import envelope_of

@@ -56,7 +56,8 @@ OTHERS = {
     "it writes the view": "cluster/chain/events/projector.py model/store/projection.py model/store/writer.py "
     "cluster/channel/ledgers.py cluster/channel/reviewing.py",
     "it forgets only in memory": "features/task_pools/records.py secrecy/objects/replication.py "
-    "secrecy/placement/committee/member.py secrecy/placement/gate/holders.py node/instances/former_holders.py",
+    "secrecy/placement/committee/member.py secrecy/placement/gate/holders.py node/instances/former_holders.py "
+    "secrecy/placement/coordinator/coordinator.py",
 }
 """Why the other modules that read the view and remove something need no such loop."""
 

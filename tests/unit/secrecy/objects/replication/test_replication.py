@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.secrecy.objects.copied import applied, back, condition, holders, lost, named
+from tests.unit.secrecy.objects.replication.copied import applied, back, condition, holders, lost, named
 from tests.unit.secrecy.objects.world import EPOCH, HELLO, World, cluster
 from veil.base.types import SystemClock
 from veil.model.wire.objects import KINDS, demand_id
