@@ -38,7 +38,7 @@ from veil.model.wire.codec import encode
 from veil.model.wire.merkle import leaf_hash, root_of
 from veil.model.wire.nodes import KeyEpoch, NodeInfo
 from veil.model.wire.objects import Body, Envelope, Resources, object_id
-from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Transcript
+from veil.model.wire.placement.rounds import Bound, InstanceStatus, Leaf, Transcript, transcript_root
 from veil.model.wire.sealed import make_part, new_content_key
 from veil.node.access.account_sockets import GuestAccounts
 from veil.node.parts import cluster_state, listeners
@@ -54,6 +54,7 @@ OPERATOR_KEY = "5f" * 32
 OWNER, NOBODY = Address("0x" + "77" * 20), Address("0x" + "66" * 20)
 SPACE = object_id("default", "")[:16]
 ROUND = RoundId(b"r" * 16)
+TRANSCRIPT = replace(example(inspect.type_info(Transcript), count(1)), result=b"okapi-transcripts")
 
 SIGNS: dict[Content, tuple[bytes, ...]] = {
     Content.PUBLISHED: (b"okapi-published",),
@@ -190,9 +191,8 @@ class Whole:
         self.node.replicas.placement._core.coordinator.rounds.history.keep(noted)
         self.node.replicas.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
         leaf = bound(self.node.local.identity.peer_id, 2)
-        transcript: Transcript = example(inspect.type_info(Transcript), count(1))
         self.node.replicas.transcripts.keep_leaf(leaf_hash(leaf.leaf), leaf)
-        self.node.replicas.transcripts.keep(ROUND, "coordinator", replace(transcript, result=b"okapi-transcripts"))
+        self.node.replicas.transcripts.keep(ROUND, "coordinator", TRANSCRIPT)
 
     def _store(self) -> None:
         store, metadata = self.node.state.store, {"namespace": "default", "name": "shop"}
@@ -228,7 +228,7 @@ def bound(peer: PeerId, replica: int) -> Bound:
         replica=replica,
         round=ROUND,
         epoch=1,
-        transcript=bytes(32),
+        transcript=transcript_root(TRANSCRIPT.open, TRANSCRIPT.inputs, TRANSCRIPT.evaluation),
         peer=peer,
         checked=True,
     )
