@@ -168,8 +168,17 @@ class NewMachine:
 
     def _keep_proxy(self, whose: str) -> None:
         if stored_proxy.store_proxy():
-            restart = "; `systemctl restart veil-chain veil-node` applies it" * bool(self.answers.organisation)
-            self.steps.note(f"the services get {whose} proxy from {stored_proxy.FILE}{restart}")
+            self._note_proxy(f"the services get {whose} proxy from {stored_proxy.FILE}")
+
+    def forget_proxy(self) -> None:
+        """Takes the proxy for HTTPS from systemd's services. Raises Conflict if they belong to another node."""
+        if isinstance(self._services, SystemdServices):
+            self._services.check(with_chain=self.answers.runs_chain)
+            if stored_proxy.forget_proxy():
+                self._note_proxy(f"HTTPS_PROXY is empty, so it was removed from {stored_proxy.FILE} too")
+
+    def _note_proxy(self, change: str) -> None:
+        self.steps.note(change + "; `systemctl restart veil-chain veil-node` applies it" * bool(self.answers.organisation))
 
     def check_restore(self, values: dict[str, str]) -> None:
         """Checks the machine for a backup with these settings. A witness has none."""

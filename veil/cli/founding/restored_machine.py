@@ -142,8 +142,8 @@ class RestoredMachine:
             raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
         machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
         is_declined = stored_proxy.is_proxy_declined()
-        if is_declined and not no_systemd and stored_proxy.forget_proxy():  # an earlier run may have stored one
-            machine.steps.note(f"HTTPS_PROXY is empty, so the services' proxy was removed from {stored_proxy.FILE}")
+        if is_declined:  # an earlier run may have stored one
+            machine.forget_proxy()
         await machine.prepare(None if is_declined else self._head.proxy)
         if answers.runs_chain:
             await machine.start_chain()

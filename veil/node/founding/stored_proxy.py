@@ -13,6 +13,8 @@ from veil.base.settings.loading import read_env_file
 FILE = Path("/etc/default/veil-node")
 """The units of the node and of the chain both read this file."""
 
+_FOR_HTTPS = frozenset(("HTTPS_PROXY", "https_proxy"))
+
 
 def stored_proxy() -> dict[str, str]:
     """Returns the proxy's variables that the services get. Raises ConfigInvalid."""
@@ -25,8 +27,8 @@ def has_proxy() -> bool:
 
 
 def is_proxy_declined() -> bool:
-    """True if this process has HTTPS_PROXY with an empty value."""
-    return not has_proxy() and any(name in os.environ for name in ("HTTPS_PROXY", "https_proxy"))
+    """True if this process has HTTPS_PROXY, and no spelling of it has a value."""
+    return {os.environ[name] for name in _FOR_HTTPS & os.environ.keys()} == {""}
 
 
 def use_stored_proxy() -> None:
@@ -59,11 +61,14 @@ def store_proxy() -> bool:
 
 
 def forget_proxy() -> bool:
-    """Empties the services' proxy. Returns True if they had one. Raises ConfigInvalid, OSError."""
-    stored = stored_proxy()
-    if not any(stored.values()):
+    """Empties the services' proxy for HTTPS. Returns True if they had one. Raises ConfigInvalid, OSError.
+
+    NO_PROXY stays, because it also limits an HTTP_PROXY that the operator has added.
+    """
+    emptied = {name: "" for name, value in stored_proxy().items() if value and name in _FOR_HTTPS}
+    if not emptied:
         return False
-    replace_file(FILE, env_file.with_values(env_file.decoded(FILE.read_bytes()), dict.fromkeys(stored, "")).encode())
+    replace_file(FILE, env_file.with_values(env_file.decoded(FILE.read_bytes()), emptied).encode())
     return True
 
 

@@ -17,7 +17,7 @@ from veil.cli.node_backup.saving import make_backup
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.status import ChainStatus
-from veil.errors import DeadlineExceeded
+from veil.errors import Conflict, DeadlineExceeded
 from veil.node.founding import services, stored_proxy, units
 from veil.node.founding.answers import OperatorAnswers, key_file, write_answers
 
@@ -85,14 +85,31 @@ async def test_the_backups_proxy_is_used_unless_the_shell_or_the_machine_has_its
 
 
 @pytest.mark.parametrize("on_machine", [OLD, NEW])
-async def test_a_later_run_can_decline_the_proxy_that_an_earlier_one_stored(old: Path, on_machine: dict[str, str]) -> None:
+async def test_a_later_run_can_decline_the_proxy_that_an_earlier_one_stored(
+    old: Path, capsys: pytest.CaptureFixture[str], on_machine: dict[str, str]
+) -> None:
     backup = backup_of(old, OLD)
     store(on_machine)
     os.environ["HTTPS_PROXY"] = ""
     with suppress(DeadlineExceeded):
         await restore(old, backup)
-    assert not any(stored_proxy.stored_proxy().values())
+    assert stored_proxy.stored_proxy() == on_machine | {"HTTPS_PROXY": ""}
     assert not stored_proxy.has_proxy()
+    assert "too; `systemctl restart veil-chain veil-node` applies it" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("case", ["another node's services", "no systemd", "one spelling has a value"])
+async def test_an_empty_proxy_leaves_the_stored_one_alone(old: Path, monkeypatch: pytest.MonkeyPatch, case: str) -> None:
+    backup = backup_of(old, OLD)
+    with suppress(DeadlineExceeded):
+        await restore(old, backup)
+    os.environ.update({"https_proxy": "", "HTTPS_PROXY": OLD["HTTPS_PROXY"] * (case == "one spelling has a value")})
+    monkeypatch.setattr(machine, "has_systemd", lambda: case != "no systemd")
+    if case == "another node's services":
+        monkeypatch.setattr(services.SystemdServices, "check", Mock(side_effect=Conflict("a machine has one node")))
+    with pytest.raises((DeadlineExceeded, Conflict)):
+        await restore(old, backup)
+    assert stored_proxy.stored_proxy() == OLD
 
 
 async def test_plain_processes_inherit_the_backups_proxy_and_no_other_variable(old: Path) -> None:
