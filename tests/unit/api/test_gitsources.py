@@ -2,12 +2,14 @@
 
 import json
 
+import aiohttp
 import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource
 from veil.api.kinds import GITSOURCE
 from veil.api.kubernetes.tables import table
 from veil.client.kinds import GITSOURCES
+from veil.client.requests import Call
 from veil.errors import Forbidden, InvalidInput
 from veil.model.manifest.finalizers.git_sources import FINALIZER
 
@@ -35,6 +37,13 @@ async def test_credentials_are_shown_to_controllers_only(served: FakeNode) -> No
         assert SECRET not in json.dumps(answers)
         assert answers[0]["spec"]["credentials"] == {"username": "***", "password": "***"}
         assert (await controllers.get(GITSOURCES, "shop", "default"))["spec"]["credentials"] == CREDENTIALS
+
+
+async def test_a_field_that_lost_its_indent_gets_a_warning(served: FakeNode) -> None:
+    body = json.dumps(a_gitsource() | {"interval": "5m"}).encode()
+    call = Call(method="POST", path=GITSOURCES.path("default"), body=body)
+    async with served.client() as client, client._request(call, aiohttp.ClientTimeout(total=5)) as response:
+        assert response.headers["Warning"] == '299 - "interval is ignored: a GitSource has no such field here"'
 
 
 async def test_what_was_shown_can_be_applied_again(served: FakeNode) -> None:

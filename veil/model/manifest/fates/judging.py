@@ -64,6 +64,13 @@ def unhonoured(value: Any, message: str, path: FieldPath = ()) -> Iterator[Unhon
             yield from unhonoured(below, fields[name].type, here)
 
 
+def beside_spec(obj: Obj) -> Iterator[Unhonoured]:
+    """Yields the unknown top-level fields of one of Veil's own kinds, such as a line of its spec that lost its indent."""
+    for name, value in obj.items():
+        if name not in (*_OF_EVERY_KIND, "spec") and value is not None:
+            yield Unhonoured((name,), Fate(Treatment.IGNORED, f"a {obj['kind']} has no such field here"))
+
+
 def in_metadata(metadata: Any, kind: str, path: FieldPath = ("metadata",)) -> Iterator[Unhonoured]:
     """Yields what Veil does not honour in the metadata of an object of ``kind``."""
     if isinstance(metadata, dict):

@@ -7,13 +7,22 @@ and errors name the fields as the user wrote them.
 import base64
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from itertools import chain
 from typing import NamedTuple
 
 from veil.base.types import Obj
 from veil.model.manifest import autoscalers, schemas
 from veil.model.manifest.fates.empty_texts import without_empty_texts
 from veil.model.manifest.fates.fields import Fate, Treatment
-from veil.model.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_metadata, unhonoured, without_usual
+from veil.model.manifest.fates.judging import (
+    WITHOUT_REASON,
+    Unhonoured,
+    beside_spec,
+    fate_at,
+    in_metadata,
+    unhonoured,
+    without_usual,
+)
 from veil.model.manifest.fates.messages import message_of
 from veil.model.manifest.kubernetes import (
     autoscaling,
@@ -89,7 +98,7 @@ def unhonoured_fields(obj: Obj) -> Iterator[Unhonoured]:
     """Yields the fields of a valid object that are not honoured, by their places in Kubernetes' form."""
     form = next((form for form in FORMS if form.stored == obj["kind"] and form.holds(obj)), None)
     if form is None or not form.message:
-        return in_metadata(obj["metadata"], obj["kind"])
+        return chain(beside_spec(obj), in_metadata(obj["metadata"], obj["kind"]))
     fields = unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
     return (field for field in fields if not (is_once(obj) and once_field(field.path)))
 
