@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -324,6 +325,22 @@ async def test_a_running_home_node_asks_until_it_has_a_key_and_keeps_it_as_long_
     world.forget("Workload", hello.object_id)
     await keys.sync()
     assert [bool(site.contents.lent_count(envelope)) for envelope in (hello, later)] == [False, True]
+
+
+async def test_a_home_node_gets_the_key_of_a_workload_that_came_during_a_failed_pass(
+    scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world, site = scene.world, scene.far
+    world.homes(world.identity.peer_id, world.other.peer_id)
+    keys = HomeKeys(tmp_path, site.identity, world.projection, site.contents, site.viewing.keys_of_homes)
+    await keys.sync()
+    later = await world.workload("later")
+    with monkeypatch.context() as patch:
+        patch.setattr(keys, "_envelopes", Mock(side_effect=OSError("disk")))
+        with pytest.raises(OSError, match="disk"):
+            await keys.sync()
+    await keys.sync()
+    assert site.contents.lent_count(later)
 
 
 async def test_a_key_that_comes_while_the_workload_is_read_still_opens_it(

@@ -1,10 +1,12 @@
 """Copies of what a workload's envelopes name: made again when members were away, and said so while they cannot be."""
 
+from collections.abc import Collection
+
 import pytest
 
 from tests.unit.secrecy.objects.replication.copied import applied, back, condition, holders, lost, named
 from tests.unit.secrecy.objects.world import EPOCH, HELLO, World, cluster
-from veil.base.types import SystemClock
+from veil.base.types import Digest, PeerId, SystemClock
 from veil.model.wire.objects import KINDS, demand_id
 from veil.secrecy.objects import copies
 from veil.secrecy.objects.copies import KEPT_PROTOCOL
@@ -116,3 +118,24 @@ async def test_bytes_that_are_no_demand_stop_no_copies() -> None:
         for number in range(3):
             await replication_of(world, number).sync()
         assert (world.first.writer.demands.find(HELLO, EPOCH), condition(world)) == (None, None)
+
+
+async def test_a_workload_whose_copy_failed_is_looked_at_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with cluster(3) as world:
+        lost(world, 2)
+        await applied(world)
+        replication = replication_of(world)
+        complete = world.first.writer.copies.complete
+
+        async def fail_before_another_loop_succeeds(digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
+            is_complete = await complete(digests, homes)
+            back(world, 2)
+            await complete(digests, homes)
+            return is_complete
+
+        with monkeypatch.context() as patch:
+            patch.setattr(world.first.writer.copies, "complete", fail_before_another_loop_succeeds)
+            unfinished = await replication.sync([HELLO])
+        assert condition(world) == ("True", "CopiesMissing")
+        assert await replication.sync(unfinished) == set()
+        assert condition(world) == ("False", "CopiesKept")
