@@ -100,12 +100,16 @@ class MemberMachine:
 
     async def eventually(self, ask: Callable[[], Awaitable[object]]) -> None:
         until_s = time.monotonic() + PATIENCE_S
+        seen: object = None
         while time.monotonic() < until_s and self.process and self.process.poll() is None:
-            with suppress(ChainUnavailable):
-                if await ask():
+            try:
+                if seen := await ask():
                     return
+            except ChainUnavailable as error:
+                seen = error
             await asyncio.sleep(0.5)
-        raise AssertionError(f"{self.name} did not get there:\n{self.log.read_text()[-3000:]}")
+        state = f"last answer {seen!r}, exit code {self.process and self.process.poll()}, peers {self.files.read_peers()}"
+        raise AssertionError(f"{self.name} did not get there ({state}):\n{self.log.read_text()[-3000:]}")
 
     async def shares_its_key(self) -> bool:
         """True if the running CometBFT has the peer key."""
