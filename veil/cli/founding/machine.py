@@ -178,7 +178,10 @@ class NewMachine:
                 self._note_proxy(f"HTTPS_PROXY is empty, so it was removed from {stored_proxy.FILE} too")
 
     def _note_proxy(self, change: str) -> None:
-        self.steps.note(change + "; `systemctl restart veil-chain veil-node` applies it" * bool(self.answers.organisation))
+        self.steps.note(change + f"; `systemctl restart {self._units()}` applies it" * bool(self.answers.organisation))
+
+    def _units(self) -> str:
+        return " ".join(["veil-chain"] * self.answers.runs_chain + ["veil-node"] * (self.kind is not JoinKind.WITNESS))
 
     def check_restore(self, values: dict[str, str]) -> None:
         """Checks the machine for a backup with these settings. A witness has none."""

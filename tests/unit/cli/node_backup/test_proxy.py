@@ -95,7 +95,7 @@ async def test_a_later_run_can_decline_the_proxy_that_an_earlier_one_stored(
         await restore(old, backup)
     assert stored_proxy.stored_proxy() == on_machine | {"HTTPS_PROXY": ""}
     assert not stored_proxy.has_proxy()
-    assert "too; `systemctl restart veil-chain veil-node` applies it" in capsys.readouterr().err
+    assert "too; `systemctl restart veil-chain` applies it" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("case", ["another node's services", "no systemd", "one spelling has a value"])
