@@ -13,6 +13,7 @@ from veil.api.targets import Validation
 from veil.base.types import Obj
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.model.manifest.fates.fields import Treatment
+from veil.model.manifest.fates.judging import beside_spec
 from veil.model.manifest.kubernetes.bare_pods import with_stored_metadata
 from veil.model.manifest.kubernetes.forms import KubernetesForm, fate_of, ignored_fields
 from veil.model.manifest.kubernetes.init_resources import in_annotation
@@ -72,7 +73,7 @@ def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple
 
     Raises ManifestInvalid with the errors that ``live`` does not have already: those must not keep anybody from mending it.
     """
-    if _written_metadata(new) == _written_metadata(live):
+    if _written_metadata(new) == _written_metadata(live) and not any(beside_spec(new)):
         return ()
     errors, warnings = _judged(new, form)
     known_errors, known_warnings = _judged(live, form)

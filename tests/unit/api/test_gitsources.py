@@ -41,9 +41,11 @@ async def test_credentials_are_shown_to_controllers_only(served: FakeNode) -> No
 
 async def test_a_field_that_lost_its_indent_gets_a_warning(served: FakeNode) -> None:
     body = json.dumps(a_gitsource() | {"interval": "5m"}).encode()
-    call = Call(method="POST", path=GITSOURCES.path("default"), body=body)
-    async with served.client() as client, client._request(call, aiohttp.ClientTimeout(total=5)) as response:
-        assert response.headers["Warning"] == '299 - "interval is ignored: a GitSource has no such field here"'
+    path = GITSOURCES.path("default")
+    async with served.client() as client:
+        for call in (Call(method="POST", path=path, body=body), Call(method="PUT", path=f"{path}/shop", body=body)):
+            async with client._request(call, aiohttp.ClientTimeout(total=5)) as response:
+                assert response.headers["Warning"] == '299 - "interval is ignored: Veil has no such field here"'
 
 
 async def test_what_was_shown_can_be_applied_again(served: FakeNode) -> None:

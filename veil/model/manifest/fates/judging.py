@@ -68,7 +68,7 @@ def beside_spec(obj: Obj) -> Iterator[Unhonoured]:
     """Yields the unknown top-level fields of one of Veil's own kinds, such as a line of its spec that lost its indent."""
     for name, value in obj.items():
         if name not in (*_OF_EVERY_KIND, "spec") and value is not None:
-            yield Unhonoured((name,), Fate(Treatment.IGNORED, f"a {obj['kind']} has no such field here"))
+            yield Unhonoured((name,), Fate(Treatment.IGNORED, "Veil has no such field here"))
 
 
 def in_metadata(metadata: Any, kind: str, path: FieldPath = ("metadata",)) -> Iterator[Unhonoured]:
