@@ -60,8 +60,10 @@ def test_label_selectors(api: RealApi) -> None:
         api.create(f"{CORE}/configmaps", {"metadata": {"name": f"n{number}", "labels": some_labels(chance)}})
     texts = [",".join(some_requirement(chance) for _ in range(chance.randint(1, 2))) for _ in range(CASES)]
     texts += [mistyped(chance, text) for text in texts]
-    empty_term, loose_name = ("expected: identifier after ','", "found ',', expected: !, identifier"), "Invalid value"
-    compare(api, f"{CORE}/configmaps", "label", texts, lambda why: any(words in why for words in (*empty_term, loose_name)))
+    empty_term = ("expected: identifier after ','", "found ',', expected: !, identifier")
+    two_last_commas = "found ')', expected: ',', or identifier"  # later releases of Kubernetes read `in (a,,)` as Veil does
+    loose = (*empty_term, two_last_commas, "Invalid value")
+    compare(api, f"{CORE}/configmaps", "label", texts, lambda why: any(words in why for words in loose))
 
 
 def test_field_selectors_with_any_text(api: RealApi) -> None:
