@@ -60,7 +60,9 @@ class OnVeil(Clients):
             await self.kubectl("apply", given=[source])
         elif not objects and before[-1]["spec"].get("persistentVolumeClaimRetentionPolicy", {}).get("whenDeleted") == "Delete":
             await self._until("{.status.lastAttemptedCommit} {.status.conditions[?(@.type=='Ready')].reason}", commit, _ASKS)
-            await self._veil("gitops", "reconcile", name, "--prune")
+            done = await asyncio.to_thread(self._cluster.veil, "gitops", "reconcile", name, "--prune", check=False)
+            # If another walk's source is slow to read, a later sync removes them.
+            assert done.returncode == 0 or "RemovalWaits" in done.stderr, done.stderr
         await self._until("{.status.lastAppliedCommit}", commit)
 
     async def _until(self, fields: str, *values: str) -> None:
