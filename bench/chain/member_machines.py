@@ -14,10 +14,10 @@ import psutil
 from msgspec.structs import replace
 
 from bench.mesh.wires import Wire
+from tests.doubles.ports import free_port
 from veil.base.identity import Identity
 from veil.base.types import Generation
 from veil.cluster.chain.client import RegistryChain
-from veil.cluster.chain.devchain import free_port
 from veil.cluster.chain.organisations.council import Council
 from veil.cluster.chain.organisations.founding import FoundedRegistry, Founder, found_registry, registry_address
 from veil.cluster.chain.organisations.requests import JoinKind, JoinTerms, sign_request
