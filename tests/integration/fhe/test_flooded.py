@@ -6,6 +6,7 @@ Slow, so it is part of ``make soak-fhe``; :mod:`test_fhe_reference_plan` has an 
 import os
 import random
 import time
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -37,11 +38,11 @@ SEVERAL = CircuitSpec("default", "top", 8, 3) if JOINT else CircuitSpec("default
 SPECS = (CircuitSpec("default", "choose", 4), SEVERAL, CircuitSpec("precise", "choose", 8))
 EVALUATIONS = 16
 """These give the noise to within 0.05 bits, a quarter of its distance from the stated one."""
-RSS_MAX_BYTES = 540 << 20
-"""The expanded keys are 350 MiB, the seeded ones 85 MiB, which this evaluator keeps because it has no file of them."""
+RSS_MAX_BYTES = 450_000_000
+"""docs/how-to/hold-a-ceremony.md gives this figure. The kernel's keys are 370 MB, and Concrete's rest in their files."""
 
 
-async def test_a_flooded_epoch_decides_and_hides() -> None:
+async def test_a_flooded_epoch_decides_and_hides(tmp_path: Path) -> None:
     print(f"SEED={SEED}")
     begin_s = time.monotonic()
     ceremony = await deal_among(5 if JOINT else 1, Epoch(1), circuits=SPECS, parameters="flooded")
@@ -50,7 +51,7 @@ async def test_a_flooded_epoch_decides_and_hides() -> None:
     assert len(material.evaluation_keys) < 95_000_000
     assert material.flooding_bits >= 20
     assert material.max_decryptions >= 500_000
-    evaluator = ChildEvaluator(material)
+    evaluator = ChildEvaluator(material, keys_directory=tmp_path)
     await evaluator.start()
     try:
         noise = [error for spec in SPECS for error in await _noise(ceremony, evaluator, spec, random.Random(SEED))]
