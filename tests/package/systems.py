@@ -88,9 +88,11 @@ def make(name: str) -> None:
 
 
 def _add_chain_programs(root: Path) -> None:
-    """Takes them from the package. `veil chain install` of the last release builds the same versions, in ten minutes."""
+    """Takes them from the last release's package. Its `veil chain install` builds the same versions, in ten minutes."""
+    files = subprocess.run(["dpkg-deb", "--fsys-tarfile", RELEASED_DEB], check=True, capture_output=True).stdout
     wanted = [f"*/libexec/veil/{name}-*" for name in ("geth", "cometbft")]
-    subprocess.run(["tar", "-xf", TAR, "-C", root / "opt/veil", "--strip-components=1", "--wildcards", *wanted], check=True)
+    place = ["-C", str(root / "opt/veil"), "--transform=s,.*/libexec/,libexec/,"]
+    subprocess.run(["tar", "-x", *place, "--wildcards", *wanted], input=files, check=True)
 
 
 def build_released_package() -> None:
