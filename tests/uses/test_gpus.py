@@ -63,6 +63,7 @@ def lenders(cluster: Cluster, session: Session, tmp_path: Path) -> Iterator[None
     cluster.dev("start")
 
 
+@pytest.mark.timeout(1800)  # the cluster restarts twice
 @pytest.mark.usefixtures("lenders")
 def test_a_guest_gets_the_gpu_that_it_asks_for(cluster: Cluster, session: Session) -> None:
     assert session.run("veil lend gpus=1", "city").code == 0
