@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from veil.base.types import Generation, ObjectId, PeerId, RoundId
+from veil.base.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId
 from veil.errors import WireInvalid
 from veil.model.manifest.ending import WorkOutcome
 from veil.model.store.envelopes import demand_in
@@ -52,6 +52,11 @@ class AnchoredWorkload:
         """True if the chain says that this work is over."""
         ended = self.envelope.steering.ended
         return ended is not None and WorkOutcome(*ended).covers(self.generation, self.envelope.replicas)
+
+    def keeps_finished(self, key: ReplicaKey) -> bool:
+        """True if the work is over, and this replica of it stays for its logs once it has finished."""
+        is_wanted = key.generation == self.generation and key.replica < self.envelope.replicas
+        return is_wanted and self.has_ended and not self.envelope.steering.stopping
 
 
 def find_workload(view: ClusterView, object_id: ObjectId) -> AnchoredWorkload | None:

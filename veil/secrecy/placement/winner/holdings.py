@@ -373,7 +373,8 @@ class Holdings:
             return False  # its logs stay until its deletion, although a coordinator retires finished work whose node was away
         kept_s = self._progress[binding.key].sole_s
         if self._renewals.has_finished(binding.key):
-            return True
+            # a coordinator that reads the end of the work before it hears this replica's would remove the logs
+            return not (reason == reasons.RETIRED and workload is not None and workload.keeps_finished(binding.key))
         if kept_s is None or not self._is_guarded(binding):
             is_founded = self._dismissals.is_founded_unguarded(binding.key, peer)
         else:

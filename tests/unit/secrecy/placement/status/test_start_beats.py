@@ -80,6 +80,36 @@ def test_the_holder_itself_shows_it_at_once(ready_after_s):
     assert world.until_shown_s(world.start_replica(0, ready_after_s)) <= LAN.tick_s + 0.01
 
 
+def end_at_home(replicas, after_s):
+    """Ends a replica on the home node, and returns when that node shows it and when all others have heard it."""
+    world = Starting()
+    world.submit(0, "work", replicas, TINY)
+    world.until(lambda: len(world.runs[0]) == replicas, 30)
+    world.pass_s(after_s)
+    key = min(world.runs[0])
+    world.look = lambda: None  # the agents say nothing more
+    world.pass_s(0.3)
+    world.nodes[0].core.status_changed(key, InstanceStatus(phase="Succeeded"))
+    began_s = world.now
+    heard_s = {}
+    while len(heard_s) < len(world.nodes):
+        assert world.now - began_s < LAN.lease_s
+        world.pass_s(0.01)
+        for node in world.nodes:
+            if node.core.leases.get(key).status.has_ended:
+                heard_s.setdefault(node.number, world.now - began_s)
+    return heard_s[0], max(heard_s.values())
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("replicas", [1, 2])
+def test_a_home_node_cannot_record_an_end_before_the_coordinators_have_heard_it(replicas):
+    times = [end_at_home(replicas, after_s) for after_s in (20.0, 22.5)]
+    assert all(everywhere_s - at_home_s < 0.05 for at_home_s, everywhere_s in times)
+    is_at_once = all(at_home_s <= LAN.tick_s + 0.02 for at_home_s, _ in times)
+    assert is_at_once == (replicas == 1), "the line must not show an end that the chain does not"
+
+
 def line_of(settings, team, ready_after_s):
     world = Starting(settings)
     world.start_replica(team, ready_after_s)

@@ -57,12 +57,12 @@ class SuccessionWorld(FencedWorld):
             )
         return workload
 
-    def record_end(self, workload):
-        """Puts on the chain that all replicas of the present template have succeeded."""
+    def record_end(self, workload, **more):
+        """Puts on the chain that all replicas of the present template have succeeded. ``more`` goes into the steering."""
         row, demand = self.rows[workload.id]
         envelope = read_envelope(row.envelope)
         steering = msgspec.structs.replace(
-            envelope.steering, ended=(row.template_generation, envelope.replicas, "AllSucceeded", 9)
+            envelope.steering, ended=(row.template_generation, envelope.replicas, "AllSucceeded", 9), **more
         )
         self.rows[workload.id] = (
             replace(row, envelope=encode_envelope(msgspec.structs.replace(envelope, steering=steering))),

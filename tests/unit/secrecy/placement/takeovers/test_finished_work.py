@@ -30,6 +30,19 @@ def test_a_finished_replica_is_placed_again_after_its_nodes_loss_only_without_th
     assert not is_recorded or reasons.NODE_LOST not in shown_reasons
 
 
+@pytest.mark.parametrize(
+    ("steering", "stays"), [({}, True), ({"deleted_at": 9, "stopping": True}, False), (None, False)], ids=str
+)
+def test_it_keeps_its_logs_when_a_coordinator_reads_the_record_before_it_hears_the_end(steering, stays):
+    world, workload, key, _ = finished_job()
+    if steering is not None:
+        world.record_end(workload, **steering)
+    del world.phases[key], world.desired[workload.id]  # the controller removes the Instance
+    world.pass_s(2 * world.settings.lease_s)
+    assert world.coordinator_of(workload).core.leases.is_retired(key)
+    assert (key in world.places(workload)) == stays
+
+
 def test_it_is_renewed_half_as_often_and_keeps_its_lease():
     world, workload, key, _ = finished_job()
     home = world.nodes[HOME].core
