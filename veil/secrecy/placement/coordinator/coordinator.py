@@ -58,7 +58,7 @@ from veil.secrecy.placement.effects import Effects, ReplicaGone
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.leaves import key_of
 from veil.secrecy.placement.ports import WantedReplica
-from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, is_over
+from veil.secrecy.placement.rules.eligibility import AnchoredWorkload, is_over, keeps_finished
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.site_refusals import SiteRefusals
 from veil.secrecy.placement.trials import TrialAnswers
@@ -396,6 +396,8 @@ class Coordinator:
     def _follow_renewal(self, key: ReplicaKey, renew: Renew, *, has_new_status: bool) -> None:
         """Ends what this node still does to give the replica to a node, now that its holder is heard."""
         self._stop_placing(key, moving=renew.moving)
+        if renew.status.has_ended and self.leases.is_retired(key) and keeps_finished(self.local.view, key):
+            self.leases.want(key)  # the end of the work was on the chain before this report came
         self._conditions.note_status(key, renew.status)
         if renew.status.reason != reasons.WAITING_FOR_KEY:
             self._winners.forget(key)

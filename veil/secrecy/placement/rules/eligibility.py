@@ -53,11 +53,6 @@ class AnchoredWorkload:
         ended = self.envelope.steering.ended
         return ended is not None and WorkOutcome(*ended).covers(self.generation, self.envelope.replicas)
 
-    def keeps_finished(self, key: ReplicaKey) -> bool:
-        """True if the work is over, and this replica of it stays for its logs once it has finished."""
-        is_wanted = key.generation == self.generation and key.replica < self.envelope.replicas
-        return is_wanted and self.has_ended and not self.envelope.steering.stopping
-
 
 def find_workload(view: ClusterView, object_id: ObjectId) -> AnchoredWorkload | None:
     """Returns the workload as the chain has it; None if there is none, it is being deleted, or its envelope cannot be read."""
@@ -75,6 +70,14 @@ def is_over(view: ClusterView, object_id: ObjectId) -> bool:
     """True if the chain says that the workload's work is over."""
     workload = find_workload(view, object_id)
     return workload is not None and workload.has_ended
+
+
+def keeps_finished(view: ClusterView, key: ReplicaKey) -> bool:
+    """True if the work is over, and this replica of it stays for its logs if it has finished."""
+    workload = find_workload(view, key.object_id)
+    if workload is None or not workload.has_ended or workload.envelope.steering.stopping:
+        return False
+    return key.generation == workload.generation and key.replica < workload.envelope.replicas
 
 
 def runs_once(view: ClusterView, object_id: ObjectId) -> bool:

@@ -40,7 +40,13 @@ from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import key_of, leaf_is_appended, leaf_of
 from veil.secrecy.placement.log.tails import LogTails
 from veil.secrecy.placement.ports import BindingTable, CapacityPort
-from veil.secrecy.placement.rules.eligibility import find_workload, find_workload_in_epoch, guarding_homes, runs_once
+from veil.secrecy.placement.rules.eligibility import (
+    find_workload,
+    find_workload_in_epoch,
+    guarding_homes,
+    keeps_finished,
+    runs_once,
+)
 from veil.secrecy.placement.rules.groups import is_trial
 from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.settings import ANSWER_MAX_S
@@ -374,7 +380,7 @@ class Holdings:
         kept_s = self._progress[binding.key].sole_s
         if self._renewals.has_finished(binding.key):
             # a coordinator that reads the end of the work before it hears this replica's would remove the logs
-            return not (reason == reasons.RETIRED and workload is not None and workload.keeps_finished(binding.key))
+            return not (reason == reasons.RETIRED and keeps_finished(self.local.view, binding.key))
         if kept_s is None or not self._is_guarded(binding):
             is_founded = self._dismissals.is_founded_unguarded(binding.key, peer)
         else:

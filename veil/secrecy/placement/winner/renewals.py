@@ -7,8 +7,8 @@ can carry them (:mod:`veil.secrecy.placement.status.batches`). Each node has ano
 A changed status reaches this node itself at once. Other nodes get it with the next renewal, so that the line does not show when
 it changed. Renewals are faster for some seconds after a binding, while a user waits for the replica.
 
-A home node does not learn of its own replica's end before the coordinators. It would record the end of the work on the chain, and
-they would retire the replica as one that still runs.
+A home node does not learn of its own replica's end before the coordinator. It would record the end of the work on the chain, and
+the coordinator would retire the replica as one that still runs.
 """
 
 import math
@@ -28,7 +28,7 @@ from veil.secrecy.placement.gate.claims import is_proven
 from veil.secrecy.placement.local import Local
 from veil.secrecy.placement.log.bindings import is_bound
 from veil.secrecy.placement.log.leaves import PROOFS_REMEMBERED
-from veil.secrecy.placement.rules.eligibility import find_workload, is_over
+from veil.secrecy.placement.rules.eligibility import is_over
 from veil.secrecy.placement.settings import QUIET_RENEWALS_MAX, SILENT_LEASES
 from veil.secrecy.placement.winner.endorsements import claim_of
 from veil.secrecy.placement.winner.outlines import outline_of
@@ -128,7 +128,7 @@ class RenewalSchedule:
             if binding.bound and now >= self._due_s.get(key, 0.0):
                 effects += self.renew(binding)
             elif binding.bound and key in self._changed:
-                effects += self._report_change(binding)
+                effects += self._report_to_self(binding)
         self._changed.clear()
         return effects + self._repeat_ends(now)
 
@@ -136,16 +136,13 @@ class RenewalSchedule:
         """Returns when the first renewal after ``after_s`` falls due (monotonic); infinity if none will."""
         return min((due_s for due_s in self._due_s.values() if due_s > after_s), default=math.inf)
 
-    def _report_change(self, binding: Binding) -> Effects:
-        """Reports a changed status between two renewals, as far as that shows nobody anything new."""
+    def _report_to_self(self, binding: Binding) -> Effects:
         own = self.local.peer
         key = binding.key
-        if self.has_finished(key) and own in self.local.view.homes(key.object_id):
-            workload = find_workload(self.local.view, key.object_id)
-            ends_the_work = workload is not None and workload.envelope.replicas == 1  # the chain then shows the time anyway
-            return self.renew(binding) if ends_the_work else []
-        is_receiver = own in self._receivers(Shard(bound_of(binding.bound).shard), key)
-        return [SendStatus(own, key, self.record_for(own, binding))] if is_receiver else []
+        shard = Shard(bound_of(binding.bound).shard)
+        if self.has_finished(key) and not self.local.may_act(own, shard, self.local.ranking.term()):
+            return []
+        return [SendStatus(own, key, self.record_for(own, binding))] if own in self._receivers(shard, key) else []
 
     def renew(self, binding: Binding) -> Effects:
         """Sends one renewal now, to the shard's coordinators and the home nodes."""

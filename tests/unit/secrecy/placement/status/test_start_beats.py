@@ -9,6 +9,7 @@ import pytest
 from tests.unit.secrecy.placement.shares.lending_world import LendingWorld
 from tests.unit.secrecy.placement.simulator.cluster import Cluster
 from tests.unit.secrecy.placement.simulator.doubles import use_cheap_signatures
+from tests.unit.secrecy.placement.simulator.fencing import LOOK_S
 from tests.unit.secrecy.placement.simulator.nodes import SMALL
 from veil.model.wire.peers.status import STATUS
 from veil.model.wire.placement.rounds import InstanceStatus
@@ -80,15 +81,15 @@ def test_the_holder_itself_shows_it_at_once(ready_after_s):
     assert world.until_shown_s(world.start_replica(0, ready_after_s)) <= LAN.tick_s + 0.01
 
 
-def end_at_home(replicas, after_s):
-    """Ends a replica on the home node, and returns when that node shows it and when all others have heard it."""
+def end_at_home(name):
+    """Ends a replica on the home node. Returns the number of its coordinator, and after how long each node has heard the end."""
     world = Starting()
-    world.submit(0, "work", replicas, TINY)
-    world.until(lambda: len(world.runs[0]) == replicas, 30)
-    world.pass_s(after_s)
-    key = min(world.runs[0])
+    workload = world.submit(0, name, 1, TINY)
+    world.until(lambda: world.runs[0], 30)
+    world.pass_s(20)
+    (key,) = world.runs[0]
     world.look = lambda: None  # the agents say nothing more
-    world.pass_s(0.3)
+    world.pass_s(LOOK_S)
     world.nodes[0].core.status_changed(key, InstanceStatus(phase="Succeeded"))
     began_s = world.now
     heard_s = {}
@@ -98,16 +99,15 @@ def end_at_home(replicas, after_s):
         for node in world.nodes:
             if node.core.leases.get(key).status.has_ended:
                 heard_s.setdefault(node.number, world.now - began_s)
-    return heard_s[0], max(heard_s.values())
+    return world.coordinator_of(workload).number, heard_s
 
 
 @pytest.mark.long(in_ci=True)
-@pytest.mark.parametrize("replicas", [1, 2])
-def test_a_home_node_cannot_record_an_end_before_the_coordinators_have_heard_it(replicas):
-    times = [end_at_home(replicas, after_s) for after_s in (20.0, 22.5)]
-    assert all(everywhere_s - at_home_s < 0.05 for at_home_s, everywhere_s in times)
-    is_at_once = all(at_home_s <= LAN.tick_s + 0.02 for at_home_s, _ in times)
-    assert is_at_once == (replicas == 1), "the line must not show an end that the chain does not"
+def test_a_home_node_does_not_hear_an_end_before_the_coordinator():
+    heard_s = dict(map(end_at_home, "abcde"))
+    assert heard_s.pop(0)[0] <= LAN.tick_s + 0.01, "it coordinates itself"
+    assert heard_s
+    assert all(times_s[coordinator] - times_s[0] < 0.05 for coordinator, times_s in heard_s.items())
 
 
 def line_of(settings, team, ready_after_s):
