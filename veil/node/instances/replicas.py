@@ -105,9 +105,14 @@ def drop_foreign_instances(
         if not coordinates(workload_id) and not is_home(workload_id):
             store.delete("Instance", metadata["namespace"], metadata["name"])
         elif not coordinates(workload_id) and "deletionTimestamp" in metadata:
-            store.put(
-                {**instance, "metadata": {name: value for name, value in metadata.items() if not name.startswith("deletion")}}
-            )
+            store.put(without_deletion(instance))
+
+
+def without_deletion(instance: Obj) -> Obj:
+    """Returns the Instance without the marks of a deletion that waits for its containers."""
+    return instance | {
+        "metadata": {name: value for name, value in metadata_of(instance).items() if not name.startswith("deletion")}
+    }
 
 
 log = logging.getLogger(__name__)

@@ -49,14 +49,14 @@ from veil.node.instances.former_holders import FormerHolders
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
-from veil.node.instances.replicas import instances_of, placed_instances, stored_workloads
+from veil.node.instances.replicas import instances_of, placed_instances, stored_workloads, without_deletion
 from veil.node.view import NodeView
 from veil.secrecy.access.departed import owner_has_departed
 from veil.secrecy.objects.metadata.notes import with_pod_notes
 from veil.secrecy.placement.holder import Holder
 from veil.secrecy.placement.log.takeovers import has_no_round
 from veil.secrecy.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, STARTING
-from veil.secrecy.placement.rules.eligibility import find_workload
+from veil.secrecy.placement.rules.eligibility import find_workload, keeps_finished
 from veil.secrecy.placement.settings import LAN, PlacementSettings
 
 log = logging.getLogger(__name__)
@@ -216,6 +216,9 @@ class InstanceReports:
         else:
             self._may_lack_details[key] = None
         instance = self._find(workload_id, generation, replica)
+        is_deleted = instance is not None and "deletionTimestamp" in instance["metadata"]
+        if instance is not None and is_deleted and status.has_ended and keeps_finished(self._view, key):
+            instance = self._store.put(without_deletion(instance))  # the controller took it for one that still runs
         if instance is None:
             instance = self._create(workload_id, generation, replica) if self._shows(workload_id) else None
         elif self._last_reports.get(workload_id, {}).get((generation, replica)) == (status, bound) and details == details_before:

@@ -55,3 +55,14 @@ async def test_only_a_finished_pod_outlasts_its_nodes_silence(status: InstanceSt
     await asyncio.sleep(10 * LAN.lease_s)
     world.reports.drop_unheard(no, yes)
     assert [obj["status"]["phase"] for obj in world.store.list("Instance")] == ["Succeeded"] * stays
+
+
+@pytest.mark.parametrize(
+    ("is_over", "status", "is_deleted"), [(True, SUCCEEDED, False), (True, RUNNING, True), (False, SUCCEEDED, True)]
+)
+async def test_a_late_report_of_its_end_takes_a_deletion_back(is_over: bool, status: InstanceStatus, is_deleted: bool) -> None:
+    world = await job(is_over=is_over, status=RUNNING)
+    instance = first(world)
+    world.store.put(instance | {"metadata": instance["metadata"] | {"deletionTimestamp": "2027-01-01T00:00:00Z"}})
+    host_says(world, status)
+    assert ("deletionTimestamp" in first(world)["metadata"]) == is_deleted
