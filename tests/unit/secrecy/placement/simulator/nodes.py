@@ -250,6 +250,7 @@ class Node:
         world.customise(self)
         self.watch_decryptor(local)
         self.after_start = self.core.look_again(view_changed=True)
+        self.changed()  # the agent also stops what was superseded before the restart
 
     def adopt(self, key_epoch):
         """New rounds are of that epoch; those that were begun end in the last one."""
