@@ -239,11 +239,7 @@ class ShardAppends:
         Returns its sequence number; None if there is no such append.
         """
         flight = self._flight
-        if (
-            flight is None
-            or not flight.in_doubt
-            or not all(self._has_expired(waiting, -2 * EXPIRY_MARGIN_S) for waiting in flight.batch)
-        ):
+        if flight is None or not all(self._has_expired(waiting, -2 * EXPIRY_MARGIN_S) for waiting in flight.batch):
             return None
         self._flight = None
         self.last_own = 0

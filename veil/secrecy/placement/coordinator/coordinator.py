@@ -383,7 +383,8 @@ class Coordinator:
         shard = shard_of(key.object_id)
         acting = self.shards.is_acting(shard)
         appends = self._pending.appends.get(shard)
-        if appends is not None and appends.supersedes(renew.bound):
+        # A node that has ceased to act does not repeat its append, and the others may have bound the replica by signatures.
+        if acting and appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
         before = self.leases.get(key)
         has_new_status = before is not None and before.status != renew.status

@@ -162,6 +162,26 @@ def test_a_founder_without_its_chain_keeps_its_replicas_and_hinders_no_other_if_
     assert (set(world.runs[2]), world.ended, dict(world.twins)) == (kept, [], {})
 
 
+@pytest.mark.long(in_ci=True)
+def test_an_append_that_a_founder_could_not_send_before_it_stood_aside_ends_no_replica(caplog):
+    caplog.set_level("INFO")
+    world = founded()
+    hindered, append, aside = world.nodes[2], world.append, set()
+    world.append = lambda node, effect: None if node is hindered else append(node, effect)
+    world.notice = lambda node: setattr(node, "sees_standstill", world.stands and node is not hindered)
+    for node in world.nodes:
+        node.stands_aside = aside.__contains__
+    world.stand(noticed_s=0)
+    for number in range(6):
+        world.apply(f"new-{number}", 1)
+    world.until(hindered.core.coordinator._pending.replicas, 10)
+    world.pass_s(3)
+    aside.add(hindered.peer)
+    world.until(world.all_run_once, MOVED_S)
+    assert reasons.SUPERSEDED not in caplog.text
+    assert not hindered.core.coordinator._pending.replicas(), "it would say `Superseded` when it acts again"
+
+
 def ranks_only_the_founder(node):
     """The term began before the others joined."""
     node.view.members = (node.world.peers[0],)
