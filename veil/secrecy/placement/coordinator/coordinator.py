@@ -245,7 +245,7 @@ class Coordinator:
         effects += self._binder.tick()
         effects += self._winners.prompt_retired()
         effects += self._report_gone()
-        self._forget_deleted()
+        self._forget_outdated()
         return effects + self._scheduler.open_rounds()
 
     def _call_roll(self) -> Effects:
@@ -263,10 +263,11 @@ class Coordinator:
                 effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
         return effects
 
-    def _forget_deleted(self) -> None:
+    def _forget_outdated(self) -> None:
         if self.local.now() >= self._forget_s:
             self._forget_s = self.local.now() + self.local.settings.lease_s
             self.leases.forget_deleted()
+            self.leases.forget_retired(self.shards.is_acting)
             self._conditions.forget_deleted(self.backlog)
             self._winners.forget_unheld()
 
@@ -383,8 +384,7 @@ class Coordinator:
         shard = shard_of(key.object_id)
         acting = self.shards.is_acting(shard)
         appends = self._pending.appends.get(shard)
-        # A node that has ceased to act does not repeat its append, and the others may have bound the replica by signatures.
-        if acting and appends is not None and appends.supersedes(renew.bound):
+        if appends is not None and appends.supersedes(renew.bound):
             return RenewReply(keep=False, reason=reasons.SUPERSEDED)
         before = self.leases.get(key)
         has_new_status = before is not None and before.status != renew.status

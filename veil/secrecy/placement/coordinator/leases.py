@@ -24,6 +24,7 @@ from veil.secrecy.placement.log.bindings import is_bound, rank_of
 from veil.secrecy.placement.log.leaves import hash_of, key_of
 from veil.secrecy.placement.rules.eligibility import WORKLOAD, AnchoredWorkload, find_workload, guarding_homes
 from veil.secrecy.placement.rules.numbers import is_above, may_stay_above
+from veil.secrecy.placement.rules.ranking import shard_of
 from veil.secrecy.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 
 RETIRED_MAX = 16_384
@@ -353,6 +354,11 @@ class LeaseTable:
     def note_gone(self, key: ReplicaKey) -> None:
         """Notes that no node holds the retired replica. Should a holder turn up yet, it is told to stop."""
         self._retiring.pop(key, None)
+
+    def forget_retired(self, is_acting: Callable[[Shard], bool]) -> None:
+        """Forgets what this node has retired in shards for which it acts no longer: another may want those replicas again."""
+        for key in [key for key in (*self._retired, *self._retiring) if not is_acting(shard_of(key.object_id))]:
+            self.want(key)
 
     def staying_replicas(self, workload: AnchoredWorkload) -> set[int]:
         """Returns the numbers of the present template's replicas that a node holds and is to keep."""

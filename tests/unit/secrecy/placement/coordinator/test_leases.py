@@ -117,6 +117,15 @@ def test_an_append_without_an_answer_is_repeated_as_it_is_and_given_up_in_the_en
     assert appends.give_up() == 1
 
 
+def test_an_append_is_also_given_up_by_a_node_that_no_longer_repeats_it(table):
+    local, appends = appends_of(table)
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
+    appends.next(0)
+    assert appends.give_up() is None
+    table.clock.time_s += 11
+    assert appends.give_up() == 1
+
+
 # leases
 
 

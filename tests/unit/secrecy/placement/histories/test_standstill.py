@@ -9,10 +9,11 @@ from tests.unit.secrecy.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.secrecy.placement.simulator.fencing import FencedWorld
 from tests.unit.secrecy.placement.simulator.nodes import FIRST_SEED, HISTORIES, Broken, seeds
 from tests.unit.secrecy.placement.simulator.world import World
+from veil.base.types import ReplicaKey
 from veil.model.wire.compatibility import ENDORSEMENTS
 from veil.model.wire.placement.rounds import Bound, Countersigned
 from veil.secrecy.placement import reasons
-from veil.secrecy.placement.rules.ranking import Ranking
+from veil.secrecy.placement.rules.ranking import Ranking, shard_of
 from veil.secrecy.placement.rules.standby import SETTLE_LEASES
 from veil.secrecy.placement.settings import LAN
 from veil.secrecy.placement.winner.fencing import FENCE_LEASES
@@ -162,24 +163,55 @@ def test_a_founder_without_its_chain_keeps_its_replicas_and_hinders_no_other_if_
     assert (set(world.runs[2]), world.ended, dict(world.twins)) == (kept, [], {})
 
 
-@pytest.mark.long(in_ci=True)
-def test_an_append_that_a_founder_could_not_send_before_it_stood_aside_ends_no_replica(caplog):
-    caplog.set_level("INFO")
-    world = founded()
-    hindered, append, aside = world.nodes[2], world.append, set()
-    world.append = lambda node, effect: None if node is hindered else append(node, effect)
-    world.notice = lambda node: setattr(node, "sees_standstill", world.stands and node is not hindered)
+def let_stand_aside(world):
+    """Returns the set of the peers that stand aside, which begins empty."""
+    aside = set()
     for node in world.nodes:
         node.stands_aside = aside.__contains__
+    return aside
+
+
+@pytest.mark.long(in_ci=True)
+@pytest.mark.parametrize("aside_s", [10, MOVED_S])
+def test_an_append_that_a_founder_could_not_send_before_it_stood_aside_ends_no_replica(aside_s, caplog):
+    caplog.set_level("INFO")
+    world = founded()
+    hindered, append, aside = world.nodes[2], world.append, let_stand_aside(world)
+    world.append = lambda node, effect: None if node is hindered else append(node, effect)
+    world.notice = lambda node: setattr(node, "sees_standstill", world.stands and node is not hindered)
     world.stand(noticed_s=0)
     for number in range(6):
         world.apply(f"new-{number}", 1)
-    world.until(hindered.core.coordinator._pending.replicas, 10)
-    world.pass_s(3)
+    world.pass_s(4)
+    assert hindered.core.coordinator._pending.replicas()
     aside.add(hindered.peer)
+    world.pass_s(aside_s)
+    assert world.all_run_once() or aside_s < MOVED_S
+    world.append = append
+    aside.clear()
+    world.stand(False)
     world.until(world.all_run_once, MOVED_S)
     assert reasons.SUPERSEDED not in caplog.text
-    assert not hindered.core.coordinator._pending.replicas(), "it would say `Superseded` when it acts again"
+
+
+@pytest.mark.long(in_ci=True)
+def test_a_coordinator_that_acts_again_lets_a_replica_run_that_it_had_retired_and_another_has_placed():
+    world = founded()
+    aside, workload = let_stand_aside(world), world.workloads[0]
+    key = ReplicaKey(workload.id, 1, 2)
+    (first,) = (node for node in world.nodes if node.core.coordinator.shards.is_acting(shard_of(workload.id)))
+    scale(world, workload, 2)
+    assert first.core.coordinator.leases.is_retired(key)
+    wanted = world.wanted
+    world.wanted = lambda node: [] if node is first else wanted(node)  # its Instances come back only with the renewals
+    aside.add(first.peer)
+    scale(world, workload, 3, within_s=MOVED_S)
+    world.pass_s(SETTINGS.lease_s)
+    before = world.running()
+    aside.clear()
+    for _ in range(int(SETTINGS.lease_s)):
+        world.pass_s(1)
+        assert world.running() == before
 
 
 def ranks_only_the_founder(node):

@@ -71,13 +71,18 @@ class Binder:
         return effects + self._reroute()
 
     def tick(self) -> Effects:
-        """Sends the leaves that got no signature in time to the log, gives up appends that are too old, and begins the next."""
+        """Sends the leaves that got no signature in time to the log, gives up appends that are too old, and begins the next.
+
+        A node that stands aside gives up all its leaves. They would supersede those that the others sign meanwhile.
+        """
         effects: Effects = []
         self._pending.queue_for_log(self._pending.signatures.take_overdue())
         if self.local.now() >= self._reroute_s and self.local.view.policy().has_channel:
             effects += self._reroute()
+        stands_aside = self.local.is_gone(self.local.peer)
         for shard, appends in self._pending.appends.items():
-            if (sequence := appends.give_up()) is not None:
+            sequence = appends.recall()[1] if stands_aside else appends.give_up()
+            if sequence is not None:
                 self._shards.own.pop((shard, sequence), None)
             if self._shards.is_acting(shard) and appends.wants_turn():
                 log.info("other coordinators keep appending first in shard %d: asking for a turn", shard)
