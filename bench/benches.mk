@@ -3,10 +3,10 @@ bench-apply: setup .setup/dockerd .setup/kubernetes $(GETH) $(COMETBFT) ## from 
 	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" \
 		$(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
 
-bench-at-rest: setup ## a member's memory and processor time at rest, beside one of release 0.9.0 (two minutes; root)
+bench-at-rest: setup .setup/released ## a member's memory and processor time at rest, beside one of release 0.9.0 (two minutes; root)
 	@$(BIN)/python -m bench.at_rest 0.9.0
 
-bench-founders-at-rest: setup $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## a founder's processor time and traffic at rest, beside one of release 0.9.0 (15 minutes; OPTIONS=; root)
+bench-founders-at-rest: setup .setup/released $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## a founder's processor time and traffic at rest, beside one of release 0.9.0 (15 minutes; OPTIONS=; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(BIN)/python -m bench.at_rest 0.9.0 --founded \
 		--released-programs "$(CURDIR)/.setup/released-geth/bin:$(CURDIR)/.setup/released-cometbft/bin" $(OPTIONS)
 

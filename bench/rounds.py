@@ -16,7 +16,6 @@ import os
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -27,6 +26,7 @@ from pathlib import Path
 import msgspec
 import psutil
 
+from bench.pythons import python_of
 from veil.cli.dev_cluster.layout import Layout
 from veil.cli.dev_cluster.status import status_of
 from veil.client.api import ApiClient
@@ -196,7 +196,7 @@ class Cluster:
 
     def _run(self, *arguments: str) -> None:
         """Raises NodeUnavailable with what was printed."""
-        command = [sys.executable, "-m", "veil", *arguments]
+        command = [python_of(self._source), "-m", "veil", *arguments]
         name = " ".join(arguments[:2])
         environment = os.environ | {"PYTHONPATH": str(self._source)} if self._source else None
         try:

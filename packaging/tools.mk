@@ -36,12 +36,19 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 .setup/debian: packaging/debian.txt packaging/install-debian | .setup
 	@SUDO="$(SUDO)" packaging/install-debian packaging/debian.txt && touch $@ || [ "$$?$${CI:-}" = 77 ]
 
-.setup/venv: requirements.txt packaging/uv.txt pyproject.toml | .setup .setup/debian
+.setup/venv: requirements.txt packaging/uv.txt packaging/install_coincurve.py pyproject.toml .python-version | .setup .setup/debian
 	@echo "==> Python environment in $(VENV)"
-	@[ -x $(BIN)/python ] || $(PYTHON) -m venv $(VENV)
-	@packaging/install-python $(BIN)
+	@grep -qs "^version = $$(<.python-version)\." $(VENV)/pyvenv.cfg || $(PYTHON) -m venv --clear $(VENV)
+	@packaging/install-python $(BIN) requirements.txt
+	@$(BIN)/python packaging/install_coincurve.py
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-build-isolation --editable .
 	@touch $@
+
+# The Python and the libraries of release 0.9.0. Released versions run in it, Concrete's compiler, and others' programs.
+.setup/released: | .setup .setup/debian
+	@echo "==> the last release's Python environment in $@"
+	@{ $$(packaging/find-python 3.11) -m venv $@ && git show 4e439584:requirements.txt >$@/requirements.txt && \
+		packaging/install-python $@/bin $@/requirements.txt; } || { rm -rf $@; exit 1; }
 
 .setup/kernel: $(wildcard veil/secrecy/fhe/kernel/*.[ch]) veil/secrecy/fhe/kernel/build.py veil/secrecy/fhe/kernel/instruction_sets.py .setup/venv
 	@$(BIN)/veil evaluator install
@@ -159,10 +166,8 @@ CDI_GO := CGO_ENABLED=0 go -C tests/uses/cdi_reference
 	@$@/bin/$(PIP_INSTALL) --require-hashes --no-deps -r $<
 	@touch $@
 
-# Twice: npm leaves out the parts of Hardhat for which the Node that it runs on is too old, and the first time brings Node 22.
 .setup/interop: tests/interop/package.json tests/interop/package-lock.json | .setup
-	@cd tests/interop && install="$(NPM_INSTALL)" && \
-		$$install && PATH="$$(echo "$$PWD"/node_modules/node-linux-*/bin):$$PATH" $$install
+	@cd tests/interop && $(NPM_INSTALL)
 	@touch $@
 
 # Helm comes from conda-forge, where micromamba is; Debian has none.
@@ -185,9 +190,9 @@ CDI_GO := CGO_ENABLED=0 go -C tests/uses/cdi_reference
 
 # Programs that drive Kubernetes, each with packages of its own.
 vpath %.txt tests/programs tests/virtual_node
-.setup/programs/%: %.txt | .setup/venv
+.setup/programs/%: %.txt | .setup/released
 	@echo "==> $* in $@"
-	@$(BIN)/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
+	@.setup/released/bin/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
 	@touch $@
 
 # The root of the guests' image: Debian 12 with unmodified programs.
@@ -200,13 +205,13 @@ vpath %.txt tests/programs tests/virtual_node
 	@mv $@.new $@
 
 # The programs of the three uses. They are compiled, as in an image that pip has made: containers start them often.
-.setup/uses/%: tests/uses/%.txt | .setup/venv
+.setup/uses/%: tests/uses/%.txt | .setup/released
 	@echo "==> $* in $@"
-	@$(BIN)/$(PIP_INSTALL) --no-deps --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
+	@.setup/released/bin/$(PIP_INSTALL) --no-deps --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
 	@touch $@
 
 .setup/programs/snakemake/wheels: .setup/programs/snakemake
-	@$(BIN)/pip download --quiet --disable-pip-version-check --no-deps --dest $@ $$(grep plugin-s3 tests/programs/snakemake.txt)
+	@.setup/released/bin/pip download --quiet --disable-pip-version-check --no-deps --dest $@ $$(grep plugin-s3 tests/programs/snakemake.txt)
 	@touch $@
 
 # The OpenID provider that sign-in is tested with.

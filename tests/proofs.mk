@@ -12,11 +12,11 @@ test-contracts: setup .setup/slither ## fuzz and invariants (forge), the storage
 	@cd contracts && $(FORGE)/forge test
 	@cd contracts && PATH="$$PWD/$(FORGE):$(CURDIR)/.slither/bin:$$PATH" slither . --config-file slither.json
 
-test-geth: setup $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
+test-geth: setup .setup/released $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
 	@VEIL_TEST_GETH=yes $(PYTEST) --timeout 600 -n 3 tests/integration/geth tests/upgrade/test_released_registry.py
 	@VEIL_TEST_GETH=yes $(PYTEST) -s tests/organisations/test_organisations.py
 
-test-members-chain: setup $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## the members' chain: faults of four validators, recovery, an update, conformance (ten minutes; SEED= other faults; root)
+test-members-chain: setup .setup/released $(GETH) $(COMETBFT) $(RELEASED_CHAIN) ## the members' chain: faults of four validators, recovery, an update, conformance (ten minutes; SEED= other faults; root)
 	@$(PYTEST) -n 3 --dist loadfile tests/members_chain
 
 test-channel: setup ## a cluster with a state channel on a chain of slow blocks (two minutes)
@@ -44,7 +44,7 @@ test-sizes: setup ## the JVM, Node, Go, Python and PostgreSQL size themselves in
 test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVisor in runc's place (fetches Debian's runsc, 6 MB; root)
 	@VEIL_TEST_GVISOR=1 $(PYTEST) tests/integration/runtime -k gvisor
 
-test-install: setup .setup/oidc ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, a member that evaluates, and a node without Concrete (a quarter of an hour)
+test-install: setup .setup/oidc ## the wheel in fresh environments: what it takes, a member that evaluates, and a node without Concrete (a quarter of an hour)
 	@$(PYTEST) -s tests/install
 
 test-processors: setup .setup/arm64 ## one digest under QEMU's Haswell, EPYC and Neoverse; an emulated arm64 node joins, takes a seat and wins a replica (a quarter of an hour, on an idle machine; root)
@@ -91,7 +91,7 @@ test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio #
 test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
 	@$(PYTEST) -s tests/organisations/test_organisations.py
 
-test-package: setup package-offline .setup/nspawn ## two builds are equal; fresh Debian machines without internet install, found, update and remove, also over the last release (three quarters of an hour; root)
+test-package: setup .setup/released package-offline .setup/nspawn ## two builds are equal; fresh Debian machines without internet install, found, update and remove, also over the last release (three quarters of an hour; root)
 	@packaging/veil_package/offline 12 amd64
 	@$(BIN)/python -m tests.package.systems 13 released
 	@$(PYTEST) -s tests/package
@@ -121,7 +121,7 @@ test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the member
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" VEIL_TEST_CLUSTER=members \
 		$(PYTEST) tests/e2e/founded tests/e2e/manual tests/e2e/test_restart.py
 
-test-year: setup $(GETH) $(COMETBFT) ## a founded cluster's first year under load: outages, a full disk, a move, a restore, an update (over an hour; CHAPTERS=, MINUTES= of the long outage; root)
+test-year: setup .setup/released $(GETH) $(COMETBFT) ## a founded cluster's first year under load: outages, a full disk, a move, a restore, an update (over an hour; CHAPTERS=, MINUTES= of the long outage; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/year
 
 test-histories: setup $(GETH) $(COMETBFT) .setup/porcupine/check ## clients write through every machine of a founded cluster amid faults, and Porcupine judges what they were told (a quarter of an hour after the founding; MINUTES=, SEED= replays the faults; root)
@@ -137,10 +137,10 @@ test-nat: setup ## three organisations that others cannot simply dial: a router,
 	@$(PYTEST) tests/organisations/test_behind_nat.py
 
 # It needs the repository's history: a shallow clone has to get it first (`git fetch --unshallow`).
-test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (a quarter of an hour)
+test-upgrade: setup .setup/released ## a cluster of each released version, opened and gone on with by this one (a quarter of an hour)
 	@VEIL_TEST_EVERY_RELEASE=yes $(PYTEST) -n 2 --dist loadgroup tests/upgrade
 
-test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes)
+test-side-by-side: setup .setup/released ## nodes of the last release beside present ones, in each order of updates (ten minutes)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
 test-machine: setup package ## Veil under systemd in a Debian guest (over an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)
@@ -194,5 +194,5 @@ soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real cipher
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
 	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
 
-soak-fhe-released: setup ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
+soak-fhe-released: setup .setup/released ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
 	@SOAK_FHE_CASES=1 $(PYTEST) tests/upgrade/test_released_circuits.py

@@ -18,7 +18,7 @@ concurrency:
 jobs:
   test:
     # A whole machine and no container: the tests start containerd, mount file systems and make networks.
-    # This image has make, Python 3.12 and kubectl, and `make setup` installs the other packages.
+    # This image has make and kubectl, and `make setup` installs the other packages.
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
@@ -26,6 +26,15 @@ jobs:
         with:
           fetch-depth: 0 # the tests of upgrades check out releases
           persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          # The last is that of .python-version. Released versions and Concrete's compiler run in the first.
+          python-version: |
+            3.11
+            3.14
+      - uses: actions/setup-node@v4
+        with:
+          node-version-file: contracts/package.json
       - uses: actions/setup-go@v5
         with:
           go-version-file: tests/histories/porcupine/go.mod # the only program that CI compiles with Go

@@ -4,7 +4,6 @@ import asyncio
 import os
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager, closing, nullcontext, suppress
@@ -14,6 +13,7 @@ import psutil
 from msgspec.structs import replace
 
 from bench.mesh.wires import Wire
+from bench.pythons import python_of
 from tests.doubles.ports import free_port
 from veil.base.identity import Identity
 from veil.base.types import Generation
@@ -69,7 +69,7 @@ class MemberMachine:
         self.start()
 
     def start(self, module: Sequence[str] = ("veil", "chain", "run")) -> None:
-        command = [sys.executable, "-m", *module, "--dir", str(self.directory)]
+        command = [python_of(self.source), "-m", *module, "--dir", str(self.directory)]
         variables = os.environ | {FOLDERS: RELEASED_PROGRAMS if self.source else PROGRAMS}
         with self.log.open("ab") as log, self._inside():
             self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.source, env=variables)

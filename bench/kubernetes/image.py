@@ -15,7 +15,7 @@ from veil.host.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, Layo
 
 CHECKOUT = Path(__file__).parents[2]
 LAYOUT = "dist/image"
-PACKAGE = "opt/veil/lib/python3.11/site-packages/veil"
+PACKAGE = "opt/veil/lib/python3.14/site-packages/veil"
 
 
 def build_veil(checkout: Path = CHECKOUT) -> Path:

@@ -1,6 +1,6 @@
 """Has Concrete's compiler judge the stated keys (:mod:`.fhe.circuits.keyset`). No node and no ceremony compiles anything.
 
-Its optimiser takes stated keys where it can keep P_ERROR under them, and else others, without a word: hence :func:`keys_of`. Only
+Its optimiser takes stated keys where it can keep P_ERROR under them, and else others, without a word: hence ``Circuit.keys``. Only
 the strategy ``multi`` takes stated keys.
 
 The optimiser takes no wish for outputs with little noise, but it grants the precision that an output's width needs. So a wide
@@ -8,55 +8,70 @@ look-up is one that writes its bit as the highest of WIDE_BITS.
 """
 
 import json
-from collections.abc import Callable, Sequence
-from dataclasses import replace
-from typing import Any
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Literal
 
-import numpy as np
-
-from bench.parameters.concrete_import import fhe
+from bench.pythons import released_python
 from veil.secrecy.fhe.circuits import keyset
 from veil.secrecy.fhe.circuits.keyset import LookUpSizes, SecurityBits
-from veil.secrecy.fhe.encoding import MESSAGE_BITS, VALUES
+from veil.secrecy.fhe.encoding import MESSAGE_BITS
 from veil.secrecy.fhe.encryption.vectors import DIMENSION
 
 Keys = dict[str, list[dict[str, int]]]
 """Describes a key set in Concrete's own words."""
 
-
-def table(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
-    """Returns one look-up of 4 bits from ``function``, which takes and gives numpy arrays."""
-    look_up = fhe.univariate(lambda value: np.asarray(function(value)).astype(np.int64))
-    return lambda value: look_up(fhe.hint(value, bit_width=MESSAGE_BITS))
+Shape = Literal["look_up", "look_up_bit", "sum"]
+"""A circuit looks each place up, or does so with a wide output, or has a wide look-up on the sum of the places' look-ups."""
 
 
-def widened(bits: Any) -> Any:
-    """Returns the bits after a wide look-up."""
-    return fhe.univariate(lambda bit: bit.astype(np.int64) << (keyset.WIDE_BITS - 1))(bits)
+class ConcreteFailed(RuntimeError):
+    """Concrete has raised an error, or has aborted."""
 
 
-def compiled(function: Callable[[Any], Any], samples: Sequence[Any], kinds: Sequence[LookUpSizes], security: SecurityBits) -> Any:
-    """Returns the ``concrete.fhe.Circuit`` of a function of ``value``, under the keys of ``kinds`` if these are good enough."""
-    configuration = fhe.Configuration(
-        p_error=keyset.P_ERROR,
-        parameter_selection_strategy="multi",
-        security_level=fhe.compilation.configuration.SecurityLevel(security),
-        keyset_restriction=fhe.compilation.configuration.KeysetRestriction.from_json(json.dumps({"info": described(kinds)})),
-        enable_tlu_fusing=False,  # it would join a wide look-up with the one before
-        single_precision=False,
-        compress_evaluation_keys=True,
-    )
-    return fhe.Compiler(function, {"value": "encrypted"}).compile(samples, configuration)
+@dataclass(frozen=True, slots=True)
+class Circuit:
+    """Describes what the compiler has made."""
+
+    specification: bytes
+    keys: Keys
+    p_error: float
 
 
-def largest_sum(summed: int, kinds: Sequence[LookUpSizes], security: SecurityBits) -> Any:
-    """Returns a circuit with a look-up on the sum of so many look-ups, and a wide output."""
-    odd = table(lambda value: value % 2)
+def compiled(shape: Shape, places: int, kinds: Sequence[LookUpSizes], security: SecurityBits) -> Circuit:
+    """Returns a circuit under the keys of ``kinds`` if these are good enough. Raises ConcreteFailed."""
+    limits = {"p_error": keyset.P_ERROR, "message_bits": MESSAGE_BITS, "wide_bits": keyset.WIDE_BITS}
+    answer = _ask("compile_circuit", shape=shape, places=places, keys=described(kinds), security=security, **limits)
+    return Circuit(answer["specification"].encode(), answer["keys"], answer["p_error"])
 
-    def parity(value: Any) -> Any:
-        return widened(odd(np.sum(odd(value)).reshape((1,))))
 
-    return compiled(parity, [np.eye(summed, dtype=np.int64)[0] * value for value in (0, VALUES - 1)], kinds, security)
+def generated_keys(specification: bytes) -> bytes:
+    """Returns evaluation keys that Concrete's own client has made."""
+    with tempfile.NamedTemporaryFile() as file:
+        _ask("generate_keys", specification=specification.decode(), file=file.name)
+        return Path(file.name).read_bytes()
+
+
+def rewritten_keys(evaluation_keys: bytes) -> bytes:
+    """Returns the keys as Concrete writes them after it has read them."""
+    with tempfile.NamedTemporaryFile() as file:
+        Path(file.name).write_bytes(evaluation_keys)
+        _ask("rewrite_keys", file=file.name)
+        return Path(file.name).read_bytes()
+
+
+def _ask(function: str, **arguments: object) -> Any:
+    """Calls a function of :mod:`bench.parameters.compiler_child`, because Concrete has no build for this Python."""
+    with tempfile.TemporaryDirectory() as scratch:
+        (file := Path(scratch, "question.json")).write_text(json.dumps(arguments))
+        command = [released_python(), "-P", str(Path(__file__).with_name("compiler_child.py")), function, str(file)]
+        done = subprocess.run(command, cwd=scratch, capture_output=True, text=True)
+        if done.returncode:
+            raise ConcreteFailed(done.stderr)
+        return json.loads(file.read_text())
 
 
 def with_dimensions(dimensions: tuple[int, int]) -> list[LookUpSizes]:
@@ -78,9 +93,3 @@ def described(kinds: Sequence[LookUpSizes]) -> Keys:
         keys["lwe_bootstrap_keys"].append({"level_count": kind.bootstrap[0], "base_log": kind.bootstrap[1], **ring})
         keys["lwe_keyswitch_keys"].append({"level_count": kind.switch[0], "base_log": kind.switch[1], **ends})
     return keys
-
-
-def keys_of(circuit: Any) -> Keys:
-    """Returns the keys that a compiled circuit is for."""
-    made: Keys = json.loads(circuit.client.specs.program_info.get_keyset_info().get_restriction().to_json())["info"]
-    return made

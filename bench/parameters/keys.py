@@ -3,10 +3,6 @@
 import bisect
 import json
 import math
-import multiprocessing
-import os
-import resource
-import sys
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
@@ -66,14 +62,13 @@ def least_deviation(security: SecurityBits, dimension: int) -> float:
 def stated(security: SecurityBits) -> KeySet:
     """Compiles the noisiest sum under the stated keys, and returns them. Raises ValueError if the optimiser takes others."""
     kinds = compiler.with_dimensions(DIMENSIONS[security])
-    circuit = compiler.largest_sum(SUMMED[security], kinds, security)
-    if compiler.keys_of(circuit) != compiler.described(kinds):
+    circuit = compiler.compiled("sum", SUMMED[security], kinds, security)
+    if circuit.keys != compiler.described(kinds):
         raise ValueError(f"the keys of {security} bits do not keep P_ERROR: run `python -m bench.parameters --search`")
-    client = circuit.client.specs.serialize()
-    keyset = json.loads(client)["keyset"]
+    keyset = json.loads(circuit.specification)["keyset"]
     pairs = zip(keyset["lweKeyswitchKeys"], keyset["lweBootstrapKeys"], strict=True)
     ordinary, wide = (_look_up(switch["params"], bootstrap["params"]) for switch, bootstrap in pairs)
-    inputs, _ = values.gates(client)
+    inputs, _ = values.gates(circuit.specification)
     return KeySet(fresh=math.sqrt(values.lwe(inputs[0])["encryption"]["variance"]), ordinary=ordinary, wide=wide)
 
 
@@ -86,18 +81,11 @@ def smallest() -> tuple[int, int]:
 
 
 def _is_accepted(dimensions: tuple[int, int]) -> bool:
-    """Asks in a child, because the compiler aborts on some keys that are too small."""
-    child = multiprocessing.get_context("fork").Process(target=_exit_if_accepted, args=(dimensions,))
-    child.start()
-    child.join()
-    return child.exitcode == 0
-
-
-def _exit_if_accepted(dimensions: tuple[int, int]) -> None:
-    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stderr.fileno())
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     kinds = compiler.with_dimensions(dimensions)
-    sys.exit(compiler.keys_of(compiler.largest_sum(SUMMED[132], kinds, 132)) != compiler.described(kinds))
+    try:
+        return compiler.compiled("sum", SUMMED[132], kinds, 132).keys == compiler.described(kinds)
+    except compiler.ConcreteFailed:  # it aborts on some keys that are too small
+        return False
 
 
 def _look_up(switch: dict[str, Any], bootstrap: dict[str, Any]) -> LookUp:

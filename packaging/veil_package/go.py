@@ -10,7 +10,7 @@ from veil.cluster.members_chain.programs.install import GoModule
 from veil_package.build import Architecture, Build, run
 from veil_package.materials import Component, licence_files, record
 
-RELEASE = "1.26.8"
+RELEASE = "1.27.5"
 """Any installed Go fetches and verifies this one."""
 
 _SETTINGS = {"GOTOOLCHAIN": f"go{RELEASE}", "GOENV": "off", "GOWORK": "off", "CGO_ENABLED": "0", "GOGC": "400"}

@@ -20,13 +20,12 @@ from veil.cluster.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
 
 HERE = Path(__file__).parent
-NODE = next(iter(HERE.glob("node_modules/node-linux-*/bin/node")), None)
 HARDHAT = HERE / "node_modules/hardhat/dist/src/cli.js"
 START_DEADLINE_S = 60.0
 
 pytestmark = [
     pytest.mark.chain,
-    pytest.mark.skipif(NODE is None or not HARDHAT.exists(), reason="`make test-interop` installs Node 22 and Hardhat"),
+    pytest.mark.skipif(not HARDHAT.exists(), reason="`make test-interop` installs Hardhat"),
 ]
 
 
@@ -38,7 +37,7 @@ class Hardhat:
             probe.bind(("127.0.0.1", 0))
             port = probe.getsockname()[1]
         self.rpc_url = f"http://127.0.0.1:{port}"
-        command = [str(NODE), str(HARDHAT), "node", "--hostname", "127.0.0.1", "--port", str(port)]
+        command = ["node", str(HARDHAT), "node", "--hostname", "127.0.0.1", "--port", str(port)]
         environment = {**os.environ, "HARDHAT_DISABLE_TELEMETRY": "true"}
         self._log = directory / "hardhat.log"
         with self._log.open("wb") as log:

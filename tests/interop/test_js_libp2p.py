@@ -1,4 +1,4 @@
-"""js-libp2p and Veil's host talk to each other: ``make test-interop`` (Node 22 and js-libp2p from npm).
+"""js-libp2p and Veil's host talk to each other: ``make test-interop`` (js-libp2p from npm).
 
 What both sides agree on is the transport: TCP, Noise, yamux, multistream, identify, ping. A request is what a node sends for
 telemetry: a head and a sealed payload of 16 KB, and the same back.
@@ -25,14 +25,13 @@ from veil.errors import MeshUnavailable
 
 HERE = Path(__file__).parent
 
-NODE = next(iter(HERE.glob("node_modules/node-linux-*/bin/node")), None)
 
 ANSWER_TIMEOUT_S = 90.0
 """Loading js-libp2p takes 2 s on an idle core."""
 
 pytestmark = [
     pytest.mark.mesh,
-    pytest.mark.skipif(NODE is None, reason="`make test-interop` installs Node 22 and js-libp2p"),
+    pytest.mark.skipif(not (HERE / "node_modules/libp2p").exists(), reason="`make test-interop` installs js-libp2p"),
 ]
 
 
@@ -67,7 +66,7 @@ def play(tmp_path: Path, scenario: Callable[[sites.Site, JsPeer, PeerId, str], A
     async def main() -> None:
         async with sites.sites(tmp_path, 1) as (site,):
             process = await trio.lowlevel.open_process(
-                [str(NODE), str(HERE / "peer.mjs")], stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=HERE
+                ["node", str(HERE / "peer.mjs")], stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=HERE
             )
             try:
                 js = JsPeer(process)

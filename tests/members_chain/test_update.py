@@ -3,13 +3,13 @@
 import asyncio
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
 from bench.chain.member_machines import MemberMachine, level, member_machines
+from bench.pythons import python_of
 from tests.upgrade.released import check_out
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.programs.comet import CometClient
@@ -55,7 +55,7 @@ async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chai
         await alpha.until(lambda status: status.age_s > 5)  # 0.8.0 removes no validator that has voted for the next block
         gamma.kill()
         await beta.until(lambda status: status.is_stopped)
-        released = [sys.executable, "-m", "veil", "chain", *removal, "--dir", beta.directory]
+        released = [python_of(beta.source), "-m", "veil", "chain", *removal, "--dir", beta.directory]
         await asyncio.to_thread(subprocess.run, released, cwd=beta.source, check=True)
         assert "removes only keys" in await veil_chain(alpha, *removal)
         await asyncio.to_thread(subprocess.run, released, cwd=beta.source, check=True)

@@ -12,6 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from bench.pythons import released_python
 from tests.upgrade.released import LAST, RELEASES, check_out
 from veil import __version__
 
@@ -104,7 +105,7 @@ def build_released_package() -> None:
         subprocess.run(["git", "clone", "--quiet", "--no-checkout", CHECKOUT, clone], check=True)
         subprocess.run(["git", "checkout", "--quiet", "--detach", RELEASES[LAST]], cwd=clone, check=True)
         environment = os.environ | {"PYTHONPATH": f"{clone}:{clone / 'packaging'}"}
-        subprocess.run([sys.executable, "-m", "veil_package", "amd64"], cwd=clone, env=environment, check=True)
+        subprocess.run([released_python(), "-m", "veil_package", "amd64"], cwd=clone, env=environment, check=True)
         (clone / "dist" / RELEASED_DEB.name).rename(RELEASED_DEB)
 
 

@@ -1,8 +1,6 @@
 """Builds images out of this machine's programs, so that no test needs a registry."""
 
 import subprocess
-import sys
-import sysconfig
 import tarfile
 import tempfile
 from collections.abc import Container, Iterable, Iterator, Mapping
@@ -11,13 +9,15 @@ from gzip import compress
 from io import BytesIO
 from pathlib import Path
 
+from bench.pythons import RELEASED_PYTHON, released_python
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from veil.host.runtime.images.busybox import PackedLayer, busybox_layer, write_image
 from veil.host.runtime.images.oci import sha256
 
 PROGRAMS = ROOT / ".setup" / "programs"
 BASH = {"/bin/bash": Path("/bin/bash")}
-PYTHON_VARIABLES = (f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/packages")
+PYTHON_HOME = RELEASED_PYTHON.resolve().parents[1]
+PYTHON_VARIABLES = (f"PYTHONHOME={PYTHON_HOME}", "PYTHONPATH=/packages")
 
 
 def layer_with(
@@ -50,8 +50,8 @@ def archive_of(layer: PackedLayer, variables: Iterable[str] = (), **config: obje
 
 
 def python_with(packages: Path) -> dict[str, Path]:
-    """Returns the files of bash, this Python and ``packages``. Their scripts name the Python that installed them."""
-    python, library = Path(sys.executable), Path(sysconfig.get_path("stdlib"))
+    """Returns the files of bash, the released Python and ``packages``. Their scripts name the Python that installed them."""
+    python, library = Path(released_python()), PYTHON_HOME / "lib/python3.11"
     interpreters = dict.fromkeys(("/bin/python", *map(_interpreter_of, (packages / "bin").glob("[!_]*"))), python)
     return BASH | interpreters | {str(library): library, "/packages": packages}
 

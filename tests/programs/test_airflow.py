@@ -1,10 +1,10 @@
 """Airflow's KubernetesPodOperator passes a value from one Pod to the next, and sees a third one fail."""
 
 import json
-import sys
 
 import pytest
 
+from bench.pythons import released_python
 from tests.e2e.cluster.dev_cluster import Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
@@ -37,8 +37,8 @@ def test_a_value_goes_from_pod_to_pod_and_a_failed_one_stays(cluster: Cluster, d
     (dags / "sums.py").write_text(DAG)
     desk.environment |= {"PYTHONPATH": str(images.PROGRAMS / "airflow"), "NAMESPACE": desk.namespace}
     desk.environment |= {"AIRFLOW__CORE__LOAD_EXAMPLES": "false"}
-    desk.run(sys.executable, "-m", "airflow", "db", "migrate")
-    said = desk.run(sys.executable, "-m", "airflow", "dags", "test", "sums", code=1)
+    desk.run(released_python(), "-m", "airflow", "db", "migrate")
+    said = desk.run(released_python(), "-m", "airflow", "dags", "test", "sums", code=1)
     assert "twice is 84" in said, said
     (kept,) = json.loads(desk.run("kubectl", "get", "pods", "-l", "task_id=third,already_checked=True", "-o", "json"))["items"]
     end = kept["status"]["containerStatuses"][0]["state"]["terminated"]

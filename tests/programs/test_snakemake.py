@@ -1,10 +1,10 @@
 """Snakemake runs a workflow as Jobs, whose files go through an object store that runs on Veil too."""
 
 import re
-import sys
 
 import pytest
 
+from bench.pythons import released_python
 from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
@@ -55,7 +55,7 @@ def test_a_workflow_adds_squares_and_leaves_no_job(desk: Desk) -> None:
             (address,) = re.findall(r"127.0.0.1:\d+", next(iter(forward.stdout or ())))
             desk.environment |= {"PYTHONPATH": str(PACKAGES), "AWS_ENDPOINT_URL": f"http://{address}"}
             desk.environment |= {f"SNAKEMAKE_STORAGE_S3_{key}_KEY": "minioadmin" for key in ("ACCESS", "SECRET")}
-            said = desk.run(sys.executable, "-m", "snakemake", *OPTIONS.split(), "--kubernetes-namespace", desk.namespace)
+            said = desk.run(released_python(), "-m", "snakemake", *OPTIONS.split(), "--kubernetes-namespace", desk.namespace)
         finally:
             forward.kill()
     assert "the sum is 25" in said

@@ -34,6 +34,7 @@ _KUSTOMIZE = _fetched("kustomize", "kustomize/bin/kustomize")
 _SOPS = _fetched("sops", "sops/bin/sops")
 _MINIO = _fetched("minio", "minio/bin/minio")
 _OIDC = _fetched("oidc", "oidc")
+_RELEASED = _fetched("released", "released")
 _RESTIC = _fetched("restic", "restic/bin/restic")
 _RUNSC = _fetched("runsc", "runsc")
 _SPIN = _fetched("spin", "spin")
@@ -141,14 +142,14 @@ REST = (
     *_SAMPLED,
     _integration("runtime", _RUNSC, _APPARMOR, slow=("test_containerd_faults.py", "test_unpacked_size.py")),
     _integration("chain", workers=_several(3), slow=_SLOW_CHAIN),
-    _integration("fhe", workers=_several(2, "loadfile"), slow=_SLOW_FHE),
+    _integration("fhe", _RELEASED, workers=_several(2, "loadfile"), slow=_SLOW_FHE),
     Part(name="models", tests=("tests/models",), tools=(_SPIN,)),
     _integration("api", _CLIENTS),
     _integration("agent", workers=_several(3), slow=("test_containerd_sharing.py", "test_kill_orders.py", "test_soak.py")),
     _integration("cli", workers=_several(2), slow=("test_how_to_govern_together.py",)),
     _integration("mesh", workers=_several(2), slow=("test_floods.py", "test_nat.py")),
     _integration("gitops", _KUSTOMIZE, _CLIENTS, _SOPS, workers=_several(3), slow=_SLOW_GITOPS),
-    Part(name="histories", tests=("tests/histories",), tools=(_PORCUPINE,)),
+    Part(name="histories", tests=("tests/histories",), tools=(_PORCUPINE, _RELEASED)),
     _integration("signin", _CLIENTS, _OIDC),
     _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
     _integration("services", workers=_several(3)),
@@ -161,7 +162,7 @@ REST = (
     _integration("manifest"),
     _integration("kube_rules"),
     replace(_end_to_end("e2e", "founded", "tests/e2e", "-m", "not plain"), slow=_SLOW_E2E),
-    Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), has_cluster=True),
+    Part(name="upgrade", tests=("tests/upgrade/test_upgrade.py",), tools=(_RELEASED,), has_cluster=True),
 )
 """`make test-rest`. Long parts come first, so that the lanes end together."""
 
@@ -174,11 +175,11 @@ SLOW = (
         environment=(("VEIL_TEST_CONTAINERD", str(ROOT / ".setup/containerd/bin")),),
         tools=(_CONTAINERD,),
     ),
-    replace(_integration("bench"), has_cluster=True),
+    replace(_integration("bench", _RELEASED), has_cluster=True),
     _end_to_end("e2e-plain", "plain", "tests/e2e", "--ignore=tests/e2e/founded", "tests/organisations/test_members.py"),
     Part(name="storms", tests=("tests/storms",), has_cluster=True),
-    Part(name="older-releases", tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"), has_cluster=True),
-    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT), has_cluster=True),
+    Part(name="older-releases", tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"), tools=(_RELEASED,), has_cluster=True),
+    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT, _RELEASED), has_cluster=True),
     Part(
         name="kubernetes",
         tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"),

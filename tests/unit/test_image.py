@@ -16,13 +16,13 @@ def test_the_chart_has_the_version_of_veil() -> None:
     assert chart["version"] == chart["appVersion"] == __version__
 
 
-def test_the_image_leaves_out_the_tests_and_the_evaluator() -> None:
+def test_the_image_leaves_out_what_only_tests_need() -> None:
     def names(requirements: list[str]) -> set[str]:
         return {re.split(r"[^\w.-]", one)[0] for one in requirements} - {""}
 
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     left_out = names((ROOT / "packaging/image/left-out.txt").read_text().splitlines())
-    needless = names([*project["project"]["optional-dependencies"]["dev"], *project["dependency-groups"]["concrete"]])
+    needless = names(project["project"]["optional-dependencies"]["dev"])
     assert needless - left_out == {"types-protobuf"}, "libp2p asks for that one"
     assert left_out <= names((ROOT / "requirements.txt").read_text().splitlines())
     assert not left_out & names(project["project"]["dependencies"])

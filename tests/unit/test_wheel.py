@@ -56,7 +56,7 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
 def test_it_asks_for_nothing_that_only_a_committee_needs(wheel: ZipFile) -> None:
     (name,) = [name for name in wheel.namelist() if name.endswith(".dist-info/METADATA")]
     asked = message_from_bytes(wheel.read(name))
-    assert asked["Requires-Python"] == "<3.14,>=3.11"
+    assert asked["Requires-Python"] == f"=={(ROOT / '.python-version').read_text().strip()}.*"
     needed = {re.split(r"[^\w-]", line)[0] for line in asked.get_all("Requires-Dist", []) if "extra ==" not in line}
     assert needed & {"concrete-python", "scipy", "z3-solver", "torch"} == set()
 
@@ -97,10 +97,9 @@ def test_the_clients_wheel_has_all_files_and_its_commands_import_no_library_of_a
             assert not graph.find_upstream_modules(module) & missing, module
 
 
-def test_concrete_is_pinned_as_it_is_tested() -> None:
+def test_concrete_is_pinned_and_kept_by_its_version() -> None:
     pinned = re.findall(r"concrete-python==\S+|--hash=\S+", installed.CONCRETE_PACKAGE.read_text())
     assert len(pinned) > 1
-    assert set(pinned) <= set((ROOT / "requirements.txt").read_text().split())
     assert installed.concrete_home().name == pinned[0].replace("-python==", "-")
 
 

@@ -1,13 +1,12 @@
 """The code of released versions, taken out of the repository's own history and run as it was.
 
-It runs with the Python environment and the npm packages of this checkout. PYTHONPATH and the working directory lead to its own
+It runs with the last release's Python and libraries, and this checkout's npm packages. PYTHONPATH and the working directory lead to its own
 `veil`, controllers, schemas and contracts, for all processes that it starts too.
 """
 
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -17,6 +16,7 @@ from typing import Any
 import psutil
 import pytest
 
+from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import processes_of
 from tests.upgrade.user import UP_TIMEOUT_S
@@ -91,7 +91,7 @@ class ReleasedCluster(Cluster):
             program = _START_NODE.format(dev="veil.cli.dev_cluster", runtime="veil.host.runtime")
         else:
             program = _START_NODE.format(dev="veil.dev", runtime="veil.runtime")
-        command = [sys.executable, "-c", program, str(self.directory), name]
+        command = [python_of(self.source), "-c", program, str(self.directory), name]
         subprocess.run(
             command, check=True, cwd=self.source, env={**os.environ, "PYTHONPATH": str(self.source)}, timeout=PATIENCE_S
         )

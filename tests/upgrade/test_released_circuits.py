@@ -7,12 +7,12 @@ adds the other releases, the other parameter set, and every circuit that exists.
 import json
 import os
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
+from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.upgrade.released import RELEASES, check_out
 from veil.errors import ConfigInvalid
@@ -36,7 +36,7 @@ MARKS = circuits_of(PROFILES, (3,), sealed=True)
 
 
 def child(tree: Path, *arguments: object) -> list[str]:
-    command = [sys.executable, "-P", "-W", "ignore", str(Path(__file__).with_name("circuits_child.py")), *map(str, arguments)]
+    command = [python_of(tree), "-P", "-W", "ignore", str(Path(__file__).with_name("circuits_child.py")), *map(str, arguments)]
     done = subprocess.run(command, cwd=tree, env=os.environ | {"PYTHONPATH": str(tree)}, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines()

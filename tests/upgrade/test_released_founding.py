@@ -3,11 +3,11 @@
 import asyncio
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
+from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import PATIENCE_S
 from tests.upgrade.chain import chain_in
 from tests.upgrade.released import RELEASES, check_out, each_of
@@ -38,7 +38,7 @@ async def test_a_released_founding_passes(release: str, tmp_path: Path) -> None:
     deployer.save(tmp_path / "deployer.key")
     async with chain_in(tmp_path / "chain") as started:
         await started.fund(deployer.address)
-        command = [sys.executable, "-c", program, started.rpc_url, str(tmp_path / "deployer.key")]
+        command = [python_of(tree), "-c", program, started.rpc_url, str(tmp_path / "deployer.key")]
         environment = {**os.environ, "PYTHONPATH": str(tree)}
         printed = await asyncio.to_thread(subprocess.check_output, command, cwd=tree, env=environment, timeout=PATIENCE_S)
         registry, block = printed.decode().split()

@@ -4,7 +4,6 @@ import asyncio
 import json
 import os
 import subprocess
-import sys
 from collections.abc import AsyncIterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ import pytest
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
+from bench.pythons import python_of
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.e2e.cluster.dev_cluster import PATIENCE_S
 from tests.integration.geth.chain import Geth
@@ -96,7 +96,7 @@ class Old:
 
     def read(self) -> dict[str, tuple[int, str]]:
         """The workloads as the released program sees them, after it checked the hash chain over all events."""
-        command = [sys.executable, "-c", _READ, self.chain.rpc_url, self.registry, str(self.block)]
+        command = [python_of(self.tree), "-c", _READ, self.chain.rpc_url, self.registry, str(self.block)]
         environment = {**os.environ, "PYTHONPATH": str(self.tree)}
         done = subprocess.run(
             command, cwd=self.tree, env=environment, capture_output=True, text=True, timeout=PATIENCE_S, check=False

@@ -3,10 +3,10 @@
 import json
 import re
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
+from bench.pythons import released_python
 from tests.e2e.cluster.dev_cluster import ROOT
 from tests.uses.python_image import packages_of, write_python_image
 from veil.cli.dev_cluster.layout import ORGANISATIONS
@@ -40,7 +40,7 @@ class Patients:
 
     def __init__(self) -> None:
         paths = {"PYTHONPATH": f"{packages_of('flower')}:{packages_of('scikit-learn')}"}
-        self.data: dict[str, Any] = json.loads(subprocess.check_output([sys.executable, "-c", _POOLED], env=paths))
+        self.data: dict[str, Any] = json.loads(subprocess.check_output([released_python(), "-c", _POOLED], env=paths))
         self.rows = {
             site: "".join(",".join(map(str, row)) + "\n" for row in rows)
             for site, rows in zip(ORGANISATIONS, self.data["sites"], strict=True)

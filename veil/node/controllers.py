@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
-from veil.base.concurrency.loops import Backoff, cleanup_timeout
+from veil.base.concurrency.loops import Backoff
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
 from veil.base.types import Address, Obj
@@ -136,7 +136,7 @@ class ControllersChild:
         if process.stdin is not None:
             process.stdin.close()
         with contextlib.suppress(TimeoutError):
-            async with cleanup_timeout(STOP_GRACE_S):
+            async with asyncio.timeout(STOP_GRACE_S):
                 await process.wait()
         if process.returncode is None:
             process.kill()

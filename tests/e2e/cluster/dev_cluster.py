@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from bench.pythons import python_of
 from tests.e2e.cluster.aliases import id_on_chain
 from tests.e2e.cluster.names import NAMESPACE
 from tests.integration.gitops.real_programs import PROGRAMS
@@ -59,7 +60,7 @@ class Cluster:
         if at and self.namespace and arguments[0] in ("get", "logs") and "-n" not in arguments:
             arguments += ("-n", self.namespace)
         done = subprocess.run(
-            [sys.executable, "-m", "veil", *arguments],
+            [python_of(self.source), "-m", "veil", *arguments],
             capture_output=True,
             text=True,
             env=environment,

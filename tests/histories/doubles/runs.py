@@ -3,10 +3,10 @@
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+from bench.pythons import python_of
 from tests.histories.history import History
 from tests.upgrade.released import check_out
 
@@ -24,7 +24,7 @@ def play(tree: Path, seeds: Iterable[int], folder: Path) -> list[History]:
     """Returns the histories, which are also saved in ``folder``."""
     words = [str(seed) for seed in seeds]
     environment = {**os.environ, "PYTHONPATH": str(tree), "PYTHONHASHSEED": "0"}
-    command = [sys.executable, "-m", "tests.histories.doubles.play", str(folder), *words]
+    command = [python_of(tree), "-m", "tests.histories.doubles.play", str(folder), *words]
     subprocess.run(command, cwd=tree, env=environment, check=True)
     return [History.load(folder / f"{word}.json") for word in words]
 

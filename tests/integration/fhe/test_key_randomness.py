@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from tests.integration.fhe.concrete import concrete_client
+from bench.parameters import compiler
 from tests.seeds import SEED
 from veil.base.types import Epoch, Secret
 from veil.secrecy.fhe import values
@@ -87,9 +87,8 @@ def _deviation(errors: np.ndarray) -> float:
 
 
 def test_evaluation_keys_have_noise_that_the_processor_does_not_know() -> None:
-    maker = concrete_client("plain", 128)
-    maker.keygen()
-    client, given = maker.specs.serialize(), maker.keys.evaluation.serialize()
+    client = keyset.specification("plain", 128)
+    given = compiler.generated_keys(client)
     described = json.loads(client)["keyset"]
     deviations = [key["params"]["variance"] ** 0.5 for kind in values.KEY_KINDS for key in described[kind]]
     before, after = values.payloads(given), values.payloads(key_noise.with_noise(given, client))

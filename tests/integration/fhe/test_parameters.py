@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.parameters import joint, keys, noise, tables
 from veil.model.wire.dealers import DEALERS_MAX
 from veil.secrecy.fhe.circuits.keyset import P_ERROR, SUMMED, security_of
 from veil.secrecy.fhe.circuits.spec import CANDIDATES_MAX, epoch_circuits
@@ -17,8 +18,6 @@ PAGES = Path(__file__).parents[3] / "docs" / "internals"
 
 
 def test_the_pages_show_the_derived_tables() -> None:
-    from bench.parameters import tables
-
     for page, shown in tables.pages().items():
         text = (PAGES / page).read_text()
         assert [table for table in shown if table not in text] == [], f"copy them into {page} from `python -m bench.parameters`"
@@ -30,8 +29,6 @@ def test_only_epochs_that_seal_their_marks_leave_the_keys_of_released_versions()
 
 @pytest.mark.parametrize(("security", "version"), [(128, 2), (132, 3)])
 def test_every_key_has_the_noise_of_its_level(security, version: int) -> None:
-    from bench.parameters import keys, noise
-
     stated = keys.stated(security)
     evaluation = [key for look_up in (stated.ordinary, stated.wide) for key in (look_up.switch, look_up.bootstrap)]
     for dimension, deviation in [(vectors.DIMENSION, stated.fresh), *((key.dimension, key.deviation) for key in evaluation)]:
@@ -41,8 +38,6 @@ def test_every_key_has_the_noise_of_its_level(security, version: int) -> None:
 
 def test_look_ups_keep_their_error_probability_with_the_noise_that_the_optimiser_does_not_know() -> None:
     """That is the noise of a product of tables, and what a ceremony adds to evaluation keys."""
-    from bench.parameters import keys, noise
-
     stated = keys.stated(132)
     selected, output = product.noise_deviation(noise.public_key(stated)), 2.0**49.1
     assert selected < 2.0**product.NOISE_LOG2
@@ -53,8 +48,6 @@ def test_look_ups_keep_their_error_probability_with_the_noise_that_the_optimiser
 
 @pytest.mark.parametrize("dealers", range(2, DEALERS_MAX + 1))
 def test_look_ups_keep_their_error_probability_under_joint_keys(dealers: int) -> None:
-    from bench.parameters import joint
-
     assert joint.wrong_on_sum(CANDIDATES_MAX, dealers) < P_ERROR
     assert joint.wrong_on_level(dealers, noisiest=False) < P_ERROR
     assert joint.wrong_on_bit(dealers) < P_ERROR
@@ -62,6 +55,4 @@ def test_look_ups_keep_their_error_probability_under_joint_keys(dealers: int) ->
 
 @pytest.mark.parametrize("parameter_set", ["plain", "flooded"])
 def test_a_dealer_adds_no_more_to_an_outputs_noise_than_the_budget_assumes(parameter_set) -> None:
-    from bench.parameters import joint
-
     assert KEY_NOISE_PART / 3 < joint.key_part(parameter_set) < KEY_NOISE_PART

@@ -1,6 +1,6 @@
 module veil.dev/cdi_reference
 
-go 1.24.0
+go 1.27.0
 
 require (
 	github.com/opencontainers/runtime-spec v1.1.0

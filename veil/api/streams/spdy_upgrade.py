@@ -12,7 +12,6 @@ from aiohttp import web
 from aiohttp.http import WebSocketReader
 
 from veil.api.status import Rejected
-from veil.base.concurrency.loops import cleanup_timeout
 
 UPGRADE = "SPDY/3.1"
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"
@@ -51,7 +50,7 @@ class Upgraded:
     async def close(self) -> None:
         """Waits until the client disconnects. Closing a connection with unread data would lose what was sent."""
         with suppress(TimeoutError):
-            async with cleanup_timeout(FAREWELL_S):
+            async with asyncio.timeout(FAREWELL_S):
                 while await self.read():
                     pass
 

@@ -11,8 +11,7 @@ reports it as a condition (:mod:`veil.node.conditions.faults`).
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable
 
 from veil.base.types import Random, SystemRandom
 
@@ -89,22 +88,3 @@ async def restart_on_error(name: str, work: Callable[[], Awaitable[None]]) -> No
             await asyncio.sleep(pause_s)
         else:
             return
-
-
-@asynccontextmanager
-async def cleanup_timeout(delay_s: float) -> AsyncIterator[None]:
-    """Does what ``asyncio.timeout`` does, also in a task that cleans up after its cancellation.
-
-    In such a task, Python before 3.11.3 raises CancelledError in place of TimeoutError, and Debian 12 has 3.11.2.
-    """
-    task = asyncio.current_task()
-    limit = asyncio.timeout(delay_s)
-    assert task is not None
-    cancellations_before = task.cancelling()
-    try:
-        async with limit:
-            yield
-    except asyncio.CancelledError:
-        if limit.expired() and task.cancelling() <= cancellations_before:
-            raise TimeoutError from None
-        raise

@@ -30,7 +30,7 @@ def chain() -> None:
 def install() -> None:
     """Build the pinned geth and CometBFT beside Veil, from sources whose checksums are verified.
 
-    The command needs Go 1.25 and a Go module proxy, and downloads no binaries. It builds unmodified sources, whose Go checksums
+    The command needs Go 1.27 and a Go module proxy, and downloads no binaries. It builds unmodified sources, whose Go checksums
     (h1:) are pinned in Veil. For a machine without Go, copy both programs into a folder and name it in VEIL_CHAIN_PROGRAMS, in
     /etc/default/veil-chain. Veil does not verify those.
     """

@@ -16,7 +16,6 @@ from typing import SupportsIndex
 
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
-from veil.base.concurrency.loops import cleanup_timeout
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.output.log_format import level_of
 from veil.base.processes import subprocesses
@@ -123,7 +122,7 @@ class Child:
         self.send(Leave())
         if self._process is not None and self.pid is not None:
             with contextlib.suppress(TimeoutError):
-                async with cleanup_timeout(LEAVE_TIMEOUT_S):
+                async with asyncio.timeout(LEAVE_TIMEOUT_S):
                     await self._process.wait()
         if self._supervisor is not None:
             await cancel_and_wait(self._supervisor)

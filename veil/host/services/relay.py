@@ -10,7 +10,6 @@ TLS, and no task has to wake up.
 import asyncio
 import socket
 import struct
-import sys
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import NamedTuple, cast
@@ -132,8 +131,6 @@ class _Room:
 
 _ROOM = _Room()
 
-_TRANSPORT_KEEPS_BUFFER = sys.version_info >= (3, 12)
-"""True if a transport keeps the very memory that it could not send at once, and no copy of it."""
 
 
 class _End(asyncio.BufferedProtocol):
@@ -267,7 +264,7 @@ class _Program(_End):
 
     def write(self, data: memoryview) -> None:
         super().write(data)
-        if _TRANSPORT_KEEPS_BUFFER and self.transport.get_write_buffer_size():
+        if self.transport.get_write_buffer_size():  # it keeps the very memory that it could not send, and no copy
             _ROOM.renew()
 
     def write_end(self) -> None:

@@ -5,7 +5,7 @@ import itertools
 
 import pytest
 
-from veil.base.concurrency.loops import RETRY_MAX_S, cleanup_timeout, restart_on_error
+from veil.base.concurrency.loops import RETRY_MAX_S, restart_on_error
 
 pytestmark = pytest.mark.looptime
 
@@ -45,27 +45,3 @@ async def test_it_can_be_cancelled() -> None:
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
-
-
-@pytest.mark.parametrize(("cancels", "ends_by"), [(1, "the time limit"), (2, "the second cancellation")])
-async def test_a_time_limit_holds_while_a_cancelled_task_cleans_up(cancels: int, ends_by: str) -> None:
-    ended = []
-
-    async def work() -> None:
-        try:
-            await asyncio.Event().wait()
-        finally:
-            try:
-                async with cleanup_timeout(5):
-                    await asyncio.Event().wait()
-            except TimeoutError:
-                ended.append("the time limit")
-            except asyncio.CancelledError:
-                ended.append("the second cancellation")
-
-    task = asyncio.create_task(work())
-    for _ in range(cancels):
-        await asyncio.sleep(1)
-        task.cancel()
-    await asyncio.wait([task])
-    assert ended == [ends_by]

@@ -16,7 +16,7 @@ from veil.node.founding import units
 
 
 def write_release(folder: Path, version: str) -> Path:
-    for place in ("bin/veil", f"lib/python3.11/site-packages/veil-{version}.dist-info/METADATA", *SYSTEM_FILES):
+    for place in ("bin/veil", f"lib/python3.14/site-packages/veil-{version}.dist-info/METADATA", *SYSTEM_FILES):
         (folder / place).parent.mkdir(parents=True, exist_ok=True)
         (folder / place).write_text(f"[Service]\nExecStart=/opt/veil/bin/veil {version} --dir /var/lib/veil\n")
     return folder

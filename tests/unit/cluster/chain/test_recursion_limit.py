@@ -22,10 +22,3 @@ def test_no_pairings_are_computed_at_a_start_and_who_wants_them_has_them() -> No
     code += "import py_ecc.bls as b; b.G2Basic.SkToPk(1)"
     done = subprocess.run([sys.executable, "-W", "ignore", "-c", code], capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stdout) == (0, "False\n"), done.stderr
-
-
-@pytest.mark.skipif(sys.version_info >= (3, 12), reason="CPython 3.12 bounds recursion in C by itself")
-def test_the_same_input_ends_a_process_with_the_limit_of_py_ecc() -> None:
-    code = f"import sys; sys.setrecursionlimit(100_000)\n{NESTED_JSON}"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60)
-    assert done.returncode < 0

@@ -32,7 +32,7 @@ PINNED = {
 BUILD_FLAGS = ("-pgo=off", "-gcflags=all=-dwarf=false", "-ldflags=-s -w")
 
 FOLDERS = "VEIL_CHAIN_PROGRAMS"
-GO_HINT = f"install Go 1.25 or later (https://go.dev/doc/install), or name a folder with both programs in {FOLDERS}"
+GO_HINT = f"install Go 1.27 or later (https://go.dev/doc/install), or name a folder with both programs in {FOLDERS}"
 
 
 def pinned_path(name: str) -> Path:

@@ -10,7 +10,6 @@ import os
 import signal
 from collections.abc import Sequence
 
-from veil.base.concurrency.loops import cleanup_timeout
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded
 from veil.host.runtime.docker.connection import DockerConnection, frames
 from veil.host.runtime.ports import ExecResult
@@ -60,5 +59,5 @@ async def kill(connection: DockerConnection, exec_id: str) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.kill(status["Pid"], signal.SIGKILL)
     with contextlib.suppress(TimeoutError):
-        async with cleanup_timeout(KILL_DEADLINE_S):
+        async with asyncio.timeout(KILL_DEADLINE_S):
             await exit_code(connection, exec_id)

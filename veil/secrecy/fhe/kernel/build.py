@@ -22,7 +22,8 @@ from veil.secrecy.fhe.kernel.instruction_sets import InstructionSet
 SOURCES = Path(__file__).parent
 
 OPTIONS = (
-    *("-std=gnu11", "-fPIC", "-fstack-protector-strong", "-fstack-clash-protection"),
+    "-std=gnu2x",  # C23, by the name that Debian 12's gcc knows too
+    *("-fPIC", "-fstack-protector-strong", "-fstack-clash-protection"),
     "-ffp-contract=off",  # or the compiler fuses products that Concrete rounds
     *("-O2", "-fschedule-insns", "-fsched-pressure"),  # the last two keep more of a transform in registers
 )
