@@ -110,7 +110,7 @@ def measure(layout: Layout, period_s: float) -> dict[str, dict[str, Footprint]]:
     return found
 
 
-def measure_edge(cluster: "EdgeCluster", period_s: float) -> dict[str, float]:
+def measure_edge(cluster: EdgeCluster, period_s: float) -> dict[str, float]:
     """Returns the figures of a cluster at rest."""
     from tests.uses.edge import line_bytes
 
@@ -130,7 +130,7 @@ def measure_edge(cluster: "EdgeCluster", period_s: float) -> dict[str, float]:
 def found_and_measure_edge(period_s: float) -> dict[str, float]:
     from tests.uses.edge import edge_cluster
 
-    async def prepare(cluster: "EdgeCluster") -> None:
+    async def prepare(cluster: EdgeCluster) -> None:
         await cluster.found()
         await cluster.admit_kiosk()
         await cluster.founders.types(cluster.clinic, "5. Use it").ends()

@@ -81,7 +81,7 @@ class GitRequest(BaseHTTPRequestHandler):
     """Hands what comes with the right login to ``git http-backend``."""
 
     protocol_version = "HTTP/1.1"
-    server: "GitServer"
+    server: GitServer
 
     def log_message(self, *_: object) -> None:
         pass

@@ -175,7 +175,7 @@ class Cluster:
         self._temporary = tempfile.TemporaryDirectory(prefix="veil-bench-", ignore_cleanup_errors=True)
         self.directory = Path(self._temporary.name) / "c"
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         try:
             self._veil("up", "--nodes", str(NODES), "--runtime", self.runtime, *self._options)
         except BaseException:
@@ -186,7 +186,7 @@ class Cluster:
     def __exit__(self, *error: object) -> None:
         try:
             self._veil("down")
-        except (KeyboardInterrupt, SystemExit):  # which ended the command halfway
+        except KeyboardInterrupt, SystemExit:  # which ended the command halfway
             self._veil("down")
             raise
         self._temporary.cleanup()

@@ -74,7 +74,7 @@ def _ask(name: str, **settings: object) -> None:
                 connection.connect(str(SOCKETS / f"{name}.sock"))
                 connection.sendall(b"set=1\n" + b"".join(f"{key}={value}\n".encode() for key, value in settings.items()) + b"\n")
                 said = connection.recv(99)
-        except (FileNotFoundError, ConnectionRefusedError):
+        except FileNotFoundError, ConnectionRefusedError:
             if time.monotonic() > until_s:
                 raise
             time.sleep(0.05)

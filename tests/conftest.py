@@ -80,7 +80,7 @@ def pytest_unconfigure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-async def served(tmp_path: Path) -> AsyncIterator["FakeNode"]:
+async def served(tmp_path: Path) -> AsyncIterator[FakeNode]:
     """Starts a node whose API is real, with doubles for the chain and the containers."""
     from tests.doubles.api import FakeNode  # here, so that the other tests do not load the API
 

@@ -77,7 +77,7 @@ def _named_values(code: CodeType, variables: dict[str, object]) -> Iterator[tupl
         for attribute in attributes:
             try:
                 inner = getattr(value, attribute)
-            except (AttributeError, LookupError, OSError):  # the check may have stopped before this attribute
+            except AttributeError, LookupError, OSError:  # the check may have stopped before this attribute
                 break
             if callable(inner):
                 break

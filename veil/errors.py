@@ -146,7 +146,7 @@ class NotFound(Refused):
     """The plural and the name, if it is an object of the API."""
 
     @classmethod
-    def of_object(cls, resource: str, name: str, *, hint: str = "") -> "NotFound":
+    def of_object(cls, resource: str, name: str, *, hint: str = "") -> NotFound:
         """Returns the error in kubectl's words. ``resource`` is a plural, with or without its group."""
         error = cls(f'{resource} "{name}" not found', hint=hint)
         error.missing = resource.partition(".")[0], name
@@ -164,7 +164,7 @@ class Conflict(Refused):
     """True if another write of the same object came first, so that the same change may succeed on top of it."""
 
     @classmethod
-    def overtaken(cls, message: str, *, hint: str = "") -> "Conflict":
+    def overtaken(cls, message: str, *, hint: str = "") -> Conflict:
         """Returns a conflict that :attr:`is_overtaken`."""
         error = cls(message, hint=hint)
         error.is_overtaken = True

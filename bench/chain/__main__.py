@@ -247,7 +247,7 @@ class Bench:
         return time.perf_counter() - begin_s, (time.process_time() - begin_cpu_s) / BURST * 1e3
 
 
-async def _end(task: "asyncio.Task[None]") -> None:
+async def _end(task: asyncio.Task[None]) -> None:
     task.cancel()
     with suppress(asyncio.CancelledError):
         await task

@@ -50,7 +50,7 @@ class MemberMachine:
     source: Path | None = None
     """The tree of another release, whose code the machine runs, with the last release's geth and CometBFT."""
     only_dials_out = False
-    process: "subprocess.Popen[bytes] | None" = None
+    process: subprocess.Popen[bytes] | None = None
 
     def __init__(self, directory: Path, wire: Wire | None) -> None:
         self.name, self.directory, self.wire = directory.name, directory, wire
@@ -63,7 +63,7 @@ class MemberMachine:
         self.identity.save(directory / "peer.key")
         self.signer.save(directory / "operator.key")
 
-    def begin(self, genesis: Genesis, *known: "MemberMachine") -> None:
+    def begin(self, genesis: Genesis, *known: MemberMachine) -> None:
         peers = [(one.identity.peer_id, f"{one.host}:{one.port}") for one in known]
         prepare(self.directory, genesis, "" if self.only_dials_out else self.host, peers, port=self.port, rpc_port=self.rpc_port)
         self.start()

@@ -70,7 +70,7 @@ class KubernetesMachine:
         self._daemons: dict[str, subprocess.Popen[bytes]] = {}
         self._arguments: dict[str, tuple[str, ...]] = {}
 
-    def __enter__(self) -> "KubernetesMachine":
+    def __enter__(self) -> KubernetesMachine:
         own = self._directory / self.name
         for folder in ("lib", "log"):
             (own / folder).mkdir(parents=True, exist_ok=True)

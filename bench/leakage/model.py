@@ -65,7 +65,7 @@ class Cluster:
     """The part of the demand that found a place."""
 
     @classmethod
-    def simulated(cls, *, seeds: range, jobs: int, levels: Scale = "even", reserve_percent: int = 0) -> "Cluster":
+    def simulated(cls, *, seeds: range, jobs: int, levels: Scale = "even", reserve_percent: int = 0) -> Cluster:
         """With a secret reserve on every node, ``free`` is what they offer."""
         whole = default_encoding()
         encoding = structs.replace(whole.resized(whole.resources[:CELLED], whole.reference), levels=levels)

@@ -27,7 +27,7 @@ class Agent:
         self.process: asyncio.subprocess.Process | None = None
         self._reader: asyncio.Task[None] | None = None
 
-    async def start(self, join: "Agent | None") -> None:
+    async def start(self, join: Agent | None) -> None:
         command = ["serf", "agent", f"-node={self.name}", f"-bind={self.wire.address}", "-log-level=info", "-profile=lan"]
         if join is not None:
             command += [f"-retry-join={join.wire.address}", "-retry-interval=1s"]

@@ -1,7 +1,7 @@
 """Has Concrete's compiler judge the stated keys (:mod:`.fhe.circuits.keyset`). No node and no ceremony compiles anything.
 
-Its optimiser takes stated keys where it can keep P_ERROR under them, and else others, without a word: hence ``Circuit.keys``. Only
-the strategy ``multi`` takes stated keys.
+Its optimiser takes stated keys where it can keep P_ERROR under them, and else others, without a word: hence ``Circuit.keys``.
+Only the strategy ``multi`` takes stated keys.
 
 The optimiser takes no wish for outputs with little noise, but it grants the precision that an output's width needs. So a wide
 look-up is one that writes its bit as the highest of WIDE_BITS.

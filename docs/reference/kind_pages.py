@@ -62,7 +62,7 @@ class Field:
 
     facts: str
     description: str
-    below: dict[str, "Field"]
+    below: dict[str, Field]
 
 
 def pages() -> dict[str, str]:

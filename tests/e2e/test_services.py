@@ -194,7 +194,7 @@ class Overheard:
         self._over = threading.Event()
         self._thread = threading.Thread(target=self._listen)
 
-    def __enter__(self) -> "Overheard":
+    def __enter__(self) -> Overheard:
         self._thread.start()
         return self
 

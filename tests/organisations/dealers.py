@@ -26,7 +26,7 @@ class Terminal:
         self._typing = asyncio.create_task(operator.types(typed, timeout_s=CEREMONY_S))
 
     @classmethod
-    def following(cls, operator: Operator, heading: str, *more: str) -> "Terminal":
+    def following(cls, operator: Operator, heading: str, *more: str) -> Terminal:
         """Types the first block below ``heading``, with ``more`` options at its end."""
         block = next(block for block in blocks(CEREMONY) if block.typed and block.heading.startswith(heading))
         operator.followed.append(block)

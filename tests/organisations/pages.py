@@ -32,7 +32,7 @@ class Block:
     def __str__(self) -> str:
         return f"{self.page}:{self.line} ({self.heading})"
 
-    def lines_with(self, words: str) -> "Block":
+    def lines_with(self, words: str) -> Block:
         return replace(self, text="".join(line for line in self.text.splitlines(keepends=True) if words in line))
 
     def commands(self) -> Iterator[list[str]]:

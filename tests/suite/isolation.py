@@ -14,6 +14,6 @@ def own_network_prefix() -> tuple[str, ...]:
     """Returns the words that run a command in a new network namespace, or none if this user cannot make one."""
     try:
         subprocess.run([*_IN_OWN_NETWORK, "true"], check=True, capture_output=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ()
     return _IN_OWN_NETWORK

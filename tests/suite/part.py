@@ -17,7 +17,7 @@ class Part:
     program: tuple[str, ...] = ()
     """What runs instead of pytest. It gets no second try."""
     environment: tuple[tuple[str, str], ...] = ()
-    tools: tuple["Part", ...] = ()
+    tools: tuple[Part, ...] = ()
     """The programs that install what these tests need beyond `make setup`."""
     has_cluster: bool = False
     """Such a part runs alone: leases and rounds have deadlines, which a node misses when other tests take its processors."""
@@ -26,7 +26,7 @@ class Part:
     slow: tuple[str, ...] = ()
     """Files and tests among ``tests`` that the part leaves to :meth:`slow_part`."""
 
-    def slow_part(self) -> "Part":
+    def slow_part(self) -> Part:
         return replace(self, name=f"slow-{self.name}", tests=self.slow, slow=())
 
     def command(self, notes: Path, *, after: Path | None = None) -> tuple[str, ...]:

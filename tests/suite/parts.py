@@ -178,8 +178,15 @@ SLOW = (
     replace(_integration("bench", _RELEASED), has_cluster=True),
     _end_to_end("e2e-plain", "plain", "tests/e2e", "--ignore=tests/e2e/founded", "tests/organisations/test_members.py"),
     Part(name="storms", tests=("tests/storms",), has_cluster=True),
-    Part(name="older-releases", tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"), tools=(_RELEASED,), has_cluster=True),
-    Part(name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT, _RELEASED), has_cluster=True),
+    Part(
+        name="older-releases",
+        tests=("tests/upgrade", "--ignore=tests/upgrade/test_upgrade.py"),
+        tools=(_RELEASED,),
+        has_cluster=True,
+    ),
+    Part(
+        name="members-chain", tests=("tests/members_chain", "-m", "short"), tools=(_GETH, _COMETBFT, _RELEASED), has_cluster=True
+    ),
     Part(
         name="kubernetes",
         tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"),

@@ -1,7 +1,7 @@
 """The code of released versions, taken out of the repository's own history and run as it was.
 
-It runs with the last release's Python and libraries, and this checkout's npm packages. PYTHONPATH and the working directory lead to its own
-`veil`, controllers, schemas and contracts, for all processes that it starts too.
+It runs with the last release's Python and libraries, and this checkout's npm packages. PYTHONPATH and the working directory
+lead to its own `veil`, controllers, schemas and contracts, for all processes that it starts too.
 """
 
 import os

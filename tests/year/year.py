@@ -34,7 +34,7 @@ HEADING = "chapter         seconds  writes  failed  lost  longest pause  request
 class Chapter:
     """Describes one event. If it ``is_planned``, no write and no request may fail. Otherwise one request of each client may."""
 
-    play: Callable[["Year"], Awaitable[None]]
+    play: Callable[[Year], Awaitable[None]]
     is_planned: bool = False
 
 

@@ -50,7 +50,7 @@ def _applied_by_kubectl(live: Obj) -> set[Path]:
     text = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     try:
         fields = fields_of(validate(Located(msgspec.json.decode(text)), rules=False)) if text else {}
-    except (msgspec.DecodeError, ManifestInvalid):
+    except msgspec.DecodeError, ManifestInvalid:
         return set()
     paths = {path for path in fields if path[0] == "spec" or path[:2] == ("metadata", "labels")}
     # A value that was changed since is no longer kubectl's. Lists and maps are stored in another form, so they always count.

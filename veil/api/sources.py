@@ -61,7 +61,7 @@ class ApiSources:
     clock: Clock = field(default_factory=SystemClock)
     random: Random = field(default_factory=SystemRandom)
 
-    def extended_by(self, extension: ApiExtension) -> "ApiSources":
+    def extended_by(self, extension: ApiExtension) -> ApiSources:
         """Returns these sources with what a feature adds."""
         return replace(
             self,

@@ -115,11 +115,11 @@ class Identity:
         self.peer_id = PeerId(bytes(self._signing.verify_key))
 
     @classmethod
-    def generate(cls) -> "Identity":
+    def generate(cls) -> Identity:
         return cls(Secret(os.urandom(32)))
 
     @classmethod
-    def load(cls, path: Path) -> "Identity":
+    def load(cls, path: Path) -> Identity:
         """Reads the key in ``path`` (64 hexadecimal digits). Raises ConfigInvalid."""
         try:
             return cls(Secret(bytes.fromhex(path.read_text().strip())))

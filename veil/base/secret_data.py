@@ -20,13 +20,13 @@ class SecretData(dict[str, Any]):
     def __repr__(self) -> str:
         return "SecretData(***)"
 
-    def copy(self) -> "SecretData":
+    def copy(self) -> SecretData:
         return SecretData(self)
 
-    def __or__(self, other: dict[str, Any]) -> "SecretData":  # type: ignore[override]
+    def __or__(self, other: dict[str, Any]) -> SecretData:  # type: ignore[override]
         return SecretData({**self, **other})
 
-    def __ror__(self, other: dict[str, Any]) -> "SecretData":  # type: ignore[override]
+    def __ror__(self, other: dict[str, Any]) -> SecretData:  # type: ignore[override]
         return SecretData({**other, **self})
 
 

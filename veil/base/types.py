@@ -145,7 +145,7 @@ class Figures:
     disk_bytes: int
     gpu_count: int
 
-    def without(self, other: "Figures | None") -> "Figures":
+    def without(self, other: Figures | None) -> Figures:
         """Returns what is left of each resource after subtracting ``other``, at least 0; the same figures for None."""
         if other is None:
             return self
@@ -156,15 +156,15 @@ class Figures:
             gpu_count=max(0, self.gpu_count - other.gpu_count),
         )
 
-    def fits(self, room: "Figures") -> bool:
+    def fits(self, room: Figures) -> bool:
         """True if ``room`` has at least as much of each resource."""
         return self.without(room) == NOTHING
 
-    def at_most(self, other: "Figures") -> "Figures":
+    def at_most(self, other: Figures) -> Figures:
         """Returns the smaller figure of each resource."""
         return self.without(self.without(other))
 
-    def __add__(self, other: "Figures") -> "Figures":
+    def __add__(self, other: Figures) -> Figures:
         return Figures(
             cpu_milli=self.cpu_milli + other.cpu_milli,
             memory_bytes=self.memory_bytes + other.memory_bytes,

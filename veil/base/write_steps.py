@@ -32,7 +32,7 @@ def whole_write() -> Iterator[None]:
     token = _STEPS.set(steps)
     try:
         yield
-    except (NotSeenYet, PartlyDone):
+    except NotSeenYet, PartlyDone:
         raise
     except Exception as error:
         if not steps:

@@ -34,12 +34,12 @@ def is_name(text: str) -> bool:
     return _NAME.fullmatch(text) is not None
 
 
-def organisation_called(name: str, directory: Path) -> "OrganisationAccounts":
+def organisation_called(name: str, directory: Path) -> OrganisationAccounts:
     """Returns the accounts of an organisation, from the registry's checked history. Raises NotFound, and as ``read_registry``."""
     from veil.cluster.chain.events.history import read_registry
     from veil.cluster.chain.organisations.accounts import accounts_of
 
-    async def find(chain: "RegistryChain") -> "OrganisationAccounts":
+    async def find(chain: RegistryChain) -> OrganisationAccounts:
         with closing(await read_registry(chain)) as projection:
             return accounts_of(projection, name)
 
@@ -60,11 +60,11 @@ def names_in(text: str) -> dict[str, str]:
 
     try:
         return asyncio.run(asyncio.wait_for(_read(context.meta[OPENED], lambda chain: names_for(chain, accounts)), NAMES_WAIT_S))
-    except (VeilError, TimeoutError):
+    except VeilError, TimeoutError:
         return {}
 
 
-async def _read(directory: Path, read: "Callable[[RegistryChain], Awaitable[T]]") -> T:
+async def _read(directory: Path, read: Callable[[RegistryChain], Awaitable[T]]) -> T:
     from veil.base.settings.loading import load_settings
     from veil.base.types import Address
     from veil.cluster.chain.governance.unsigned import UnsignedRegistry
@@ -83,7 +83,7 @@ class NamedAccounts(click.ParamType[T]):
 
     name = "address"
 
-    def __init__(self, of_name: "Callable[[OrganisationAccounts], T]", of_account: "Callable[[Address], T]") -> None:
+    def __init__(self, of_name: Callable[[OrganisationAccounts], T], of_account: Callable[[Address], T]) -> None:
         self._of_name = of_name
         self._of_account = of_account
 
@@ -94,18 +94,18 @@ class NamedAccounts(click.ParamType[T]):
         return self._of_account(ADDRESS.convert(value, param, ctx))
 
 
-ACCOUNT: "NamedAccounts[Address]" = NamedAccounts(lambda accounts: accounts.key, lambda account: account)
+ACCOUNT: NamedAccounts[Address] = NamedAccounts(lambda accounts: accounts.key, lambda account: account)
 """A name stands for the organisation's key."""
 
-OWNER: "NamedAccounts[Address]" = NamedAccounts(lambda accounts: accounts.owner, lambda account: account)
+OWNER: NamedAccounts[Address] = NamedAccounts(lambda accounts: accounts.owner, lambda account: account)
 """A name stands for what owns the organisation's namespaces."""
 
-OPERATORS: "NamedAccounts[tuple[Address, ...]]" = NamedAccounts(
+OPERATORS: NamedAccounts[tuple[Address, ...]] = NamedAccounts(
     lambda accounts: accounts.operators or (accounts.key,), lambda account: (account,)
 )
 """A name stands for the accounts of the organisation's nodes, which are what uses a right."""
 
-EVERY_ACCOUNT: "NamedAccounts[tuple[Address, ...]]" = NamedAccounts(lambda accounts: accounts.all, lambda account: (account,))
+EVERY_ACCOUNT: NamedAccounts[tuple[Address, ...]] = NamedAccounts(lambda accounts: accounts.all, lambda account: (account,))
 """A name stands for all accounts of the organisation, so that none keeps what is taken away."""
 
 

@@ -39,7 +39,7 @@ def instances(context: click.Context, parameter: click.Parameter, incomplete: st
         return []
 
 
-def _names(context: click.Context, resource: "Resource") -> list[str]:
+def _names(context: click.Context, resource: Resource) -> list[str]:
     """Returns the names of the node's objects of one kind. Raises VeilError."""
     global_options = context.find_root().params
     connection = NodeConnection(global_options.get("kubeconfig"), global_options.get("context") or "")

@@ -75,7 +75,7 @@ def accept(digest: Digest, allow_one: bool, output: str, directory: Path) -> Non
     _show(asyncio.run(_agree(digest, directory, alone=True, allow_one=allow_one)), output)
 
 
-def consent_as_dealer(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> None:
+def consent_as_dealer(epoch: KeyEpoch, projection: Projection, directory: Path) -> None:
     """Records the consent of the operator that has just made ``epoch``.
 
     If that consent needs --allow-one-organisation, it prints a warning instead.
@@ -91,7 +91,7 @@ def consent_as_dealer(epoch: "KeyEpoch", projection: "Projection", directory: Pa
         _record(Epoch(epoch.epoch), digest(epoch), directory, alone=False)
 
 
-def check_accepted(epoch: "KeyEpoch", directory: Path) -> None:
+def check_accepted(epoch: KeyEpoch, directory: Path) -> None:
     """Raises Conflict if the node in ``directory`` asks for consent, and has not accepted ``epoch``."""
     from veil.node.epochs.consent_files import ConsentFiles
 
@@ -129,7 +129,7 @@ async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: boo
     return fields
 
 
-async def _fetched(directory: Path, digest: Digest) -> "KeyEpoch":
+async def _fetched(directory: Path, digest: Digest) -> KeyEpoch:
     for _ in range(FETCH_PATIENCE_S):
         if (epoch := fetched_epoch(directory, digest)) is not None:
             return epoch
@@ -137,14 +137,14 @@ async def _fetched(directory: Path, digest: Digest) -> "KeyEpoch":
     raise NotFound(f"the node in {directory} has not fetched the epoch", hint="start it, and the node that published the epoch")
 
 
-def to_decrypt(epoch: "KeyEpoch", projection: "Projection") -> int:
+def to_decrypt(epoch: KeyEpoch, projection: Projection) -> int:
     """Returns the fewest of the registry's organisations that can decrypt together."""
     from veil.secrecy.placement.promises import organisation_in, organisations_to_decrypt
 
     return organisations_to_decrypt(epoch, partial(organisation_in, projection))
 
 
-def _check_not_lowered(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> None:
+def _check_not_lowered(epoch: KeyEpoch, projection: Projection, directory: Path) -> None:
     """Raises Conflict if one organisation can decrypt in ``epoch``, unless that is so in the node's last one."""
     from veil.node.epochs.consent_files import ConsentFiles
 

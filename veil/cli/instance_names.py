@@ -7,7 +7,7 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 
-def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":
+def instance_called(client: BlockingClient, name: str, where: str) -> Obj | None:
     """Returns the instance of that name, or the instance behind the name of a StatefulSet's pod, such as db-0.
 
     If a workload has that name, the name is not taken for a pod's.

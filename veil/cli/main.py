@@ -214,7 +214,7 @@ def run(arguments: Sequence[str]) -> int:
 
         print_error(explain_missing(error))
         return ConfigInvalid.exit_code
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         return INTERRUPTED
     except BrokenPipeError:
         sys.stderr.close()

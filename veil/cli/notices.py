@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from veil.model.store.projection import Projection
 
 
-def warn_of_notice(projection: "Projection", policy: bytes) -> None:
+def warn_of_notice(projection: Projection, policy: bytes) -> None:
     """Warns if ``policy``, which is about to be set, has to wait."""
     from veil.model.store.weakening import notice_s, weakened
 
@@ -19,7 +19,7 @@ def warn_of_notice(projection: "Projection", policy: bytes) -> None:
         click.echo(f"warning: this weakens {', '.join(weaker)}: nodes apply that {when}", err=True)
 
 
-def warn_of_announced(projection: "Projection") -> None:
+def warn_of_announced(projection: Projection) -> None:
     from veil.model.store.announced import announcements
 
     for sentence in announcements(projection):

@@ -47,7 +47,7 @@ def ask_site(client: BlockingClient, instance: str, namespace: str, *, with_file
     line, _, contents = answer.result().partition(b"\n")
     try:
         return msgspec.json.decode(line, type=ResultNotice), contents
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # another node's refusal arrives as a line of the log
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:  # another node's refusal arrives as a line of the log
         said = printable(line[:_QUOTED_MAX_BYTES].decode(errors="replace"))
         raise NotFound(f"{instance}: its node sends no results: {said}", hint=f"see `veil why {instance}`") from None
 

@@ -30,7 +30,7 @@ def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
     asyncio.run(_serve(connection.config(), port, opens=not no_browser))
 
 
-async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
+async def _serve(config: KubeConfig, port: int, *, opens: bool) -> None:
     from veil.api.console.server import Console
 
     stop = asyncio.Event()

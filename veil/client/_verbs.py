@@ -40,8 +40,8 @@ def blocking_stream(build: Callable[P, Call]) -> Callable[Concatenate[Any, P], I
     return verb
 
 
-def async_stream(build: Callable[P, Call]) -> Callable[Concatenate[Any, P], AsyncGenerator[bytes, None]]:
-    async def verb(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[bytes, None]:
+def async_stream(build: Callable[P, Call]) -> Callable[Concatenate[Any, P], AsyncGenerator[bytes]]:
+    async def verb(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[bytes]:
         async with aclosing(self._pieces(build(*args, **kwargs))) as pieces:
             async for piece in pieces:
                 yield piece

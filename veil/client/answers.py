@@ -53,7 +53,7 @@ def error_of(code: int, text: bytes) -> VeilError:
     """The error that an answer with HTTP ``code`` >= 400 means."""
     try:
         status = msgspec.json.decode(text, type=dict[str, Any])
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         status = {"message": text[:200].decode(errors="replace").strip() or f"HTTP {code}"}
     return error_of_status(status, code)
 

@@ -73,7 +73,7 @@ class ApiClient:
         labels: str = "",
         fields: str = "",
         timeout_s: float = 0,
-    ) -> AsyncGenerator[Change, None]:
+    ) -> AsyncGenerator[Change]:
         """One watch, bookmarks included; ends when the server ends it, which it does after ``timeout_s`` if that is given.
 
         Raises Conflict when ``since`` is too old: list again.

@@ -39,7 +39,7 @@ class KubeConfig:
     context: str = ""
     token_file: Path | None = None
     """A file that has the token, and is read for every request: Kubernetes replaces a pod's token every hour."""
-    plugin: "CredentialPlugin | None" = None
+    plugin: CredentialPlugin | None = None
     """The program that gives tokens."""
 
     @property
@@ -174,7 +174,7 @@ def _user(config: KubeConfig) -> dict[str, Any]:
     return {"token": config.token.reveal().decode()} if config.token else {}
 
 
-def _plugin(entry: object, path: Path, cluster: dict[str, Any]) -> "CredentialPlugin":
+def _plugin(entry: object, path: Path, cluster: dict[str, Any]) -> CredentialPlugin:
     from veil.client.credential_plugins import CredentialPlugin  # few kubeconfigs have one
 
     return CredentialPlugin(entry, path, cluster, SystemClock())

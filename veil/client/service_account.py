@@ -16,7 +16,7 @@ def pod_config(environment: Mapping[str, str] = os.environ, account: Path = ACCO
         port = environment["KUBERNETES_SERVICE_PORT"]
         ca_pem = (account / "ca.crt").read_text()
         namespace = (account / "namespace").read_text().strip()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return None
     server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
     return KubeConfig(server=server, ca_pem=ca_pem, token_file=account / "token", namespace=namespace)

@@ -81,7 +81,7 @@ def _known_chain(path: Path, registry: str) -> int | None:
     try:
         chain_id, address = path.read_text().split()
         return int(chain_id) if address.lower() == registry.lower() else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

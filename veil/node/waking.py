@@ -108,6 +108,6 @@ def _recording_duties(workload: Obj) -> list[Duty]:
     spec = workload["spec"]
     try:
         concerns = {Duty.ENDINGS: is_to_end(spec), Duty.EVERYWHERE: spec.get("everyNode"), Duty.DATA: has_data(spec)}
-    except (AttributeError, TypeError):
+    except AttributeError, TypeError:
         return []
     return [duty for duty, is_concerned in concerns.items() if is_concerned]

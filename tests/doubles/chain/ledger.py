@@ -116,7 +116,7 @@ class State:
     down_signers: int = 0
     head: RegistryHead = EMPTY_HEAD
 
-    def copy(self) -> "State":
+    def copy(self) -> State:
         return replace(
             self,
             objects=dict(self.objects),

@@ -54,7 +54,7 @@ class FakeNetwork:
         self._sides: list[frozenset[PeerId]] = []
         self._killed: set[PeerId] = set()
 
-    def mesh(self, peer: PeerId) -> "FakeMesh":
+    def mesh(self, peer: PeerId) -> FakeMesh:
         """The mesh as ``peer`` sees it; always the same object for one peer."""
         if peer not in self._meshes:
             self._meshes[peer] = FakeMesh(self, peer)
@@ -99,7 +99,7 @@ class FakeNetwork:
             if peer != member.peer:
                 mesh.see(member.peer, member.state, incarnation=member.incarnation, metadata=member.metadata)
 
-    def introduce(self, subject: PeerId, observer: "FakeMesh") -> None:
+    def introduce(self, subject: PeerId, observer: FakeMesh) -> None:
         """Tells one newcomer, or one that newly allows ``subject``, what ``subject`` says of itself."""
         mesh = self._meshes.get(subject)
         if mesh is not None and mesh.running and subject not in self._killed:
@@ -319,7 +319,7 @@ class FakeMesh:
                     continue
                 back = Passage(sender=peer, receiver=self.peer_id, protocol=BLOB_GET, leg="reply", payload=content)
                 await self._network.carry(back, deadline_s / len(sources))
-            except (MeshUnavailable, DeadlineExceeded):
+            except MeshUnavailable, DeadlineExceeded:
                 continue
             if sha256(content) == digest:
                 self.blobs[digest] = content

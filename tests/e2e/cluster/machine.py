@@ -110,7 +110,7 @@ class Watched:
         self._over = threading.Event()
         self._thread = threading.Thread(target=self._look)
 
-    def __enter__(self) -> "Watched":
+    def __enter__(self) -> Watched:
         self._thread.start()
         return self
 

@@ -32,7 +32,7 @@ def _serving(command: Callable[[int], list[str]], variables: dict[str, str], ask
     raise AssertionError(f"{command(0)} does not start")
 
 
-def _answers(server: "subprocess.Popen[bytes]", port: int, ask: Callable[[int], bool]) -> bool:
+def _answers(server: subprocess.Popen[bytes], port: int, ask: Callable[[int], bool]) -> bool:
     with contextlib.suppress(GaveUp):
         blocking_until(lambda: server.poll() is not None or ask(port), 90, every_s=0.05, despite=(OSError,))
         return server.poll() is None

@@ -25,7 +25,7 @@ def small_disk(path: Path) -> Iterator[None]:
         subprocess.run(["umount", "--lazy", path], check=True)
 
 
-async def running_backup(claim: CopiedClaim) -> tuple["asyncio.Task[object]", psutil.Process]:
+async def running_backup(claim: CopiedClaim) -> tuple[asyncio.Task[object], psutil.Process]:
     """Returns a copy that would take minutes, and its restic, once that holds its lock."""
     (claim.data / "large").write_bytes(os.urandom(1 << 20))
     os.truncate(claim.data / "large", 1 << 40)

@@ -38,7 +38,7 @@ class Node:
     mesh: FakeMesh
     projection: Projection
     channel: Channel
-    following: "asyncio.Task[None]"
+    following: asyncio.Task[None]
 
     async def apply(self, where: ObjectId, replicas: int) -> Generation:
         row = self.projection.object(WORKLOAD, where)

@@ -38,7 +38,7 @@ def _written(state: Path) -> int:
     """The newest block in the state file; -1 while that is being written."""
     try:
         return int(json.loads(state.read_text())["best_block_number"])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return -1
 
 

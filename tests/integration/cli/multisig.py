@@ -36,9 +36,7 @@ class Multisig:
         self._contract: Any = Web3(Web3.HTTPProvider(rpc)).eth.contract(address=address, abi=abi)  # type: ignore[call-overload]
 
     @classmethod
-    async def deploy(
-        cls, rpc: str, made: tuple[list[Any], bytes], owners: Sequence[LocalSigner], payer: LocalSigner
-    ) -> "Multisig":
+    async def deploy(cls, rpc: str, made: tuple[list[Any], bytes], owners: Sequence[LocalSigner], payer: LocalSigner) -> Multisig:
         """One in which more than half of ``owners`` have to sign."""
         arguments = abi_encode(["address[]", "uint256"], [[owner.address for owner in owners], len(owners) // 2 + 1])
         async with sending([rpc], payer) as sender:

@@ -70,7 +70,7 @@ class Question:
             self._results[inputs] = (await self._evaluator.evaluate(*inputs)).result
         return self._results[inputs]
 
-    async def played(self, tamper: Tamper = lambda sender, receiver, message: message) -> "SealedRound":
+    async def played(self, tamper: Tamper = lambda sender, receiver, message: message) -> SealedRound:
         round = SealedRound(self, tamper)
         await round.play()
         return round

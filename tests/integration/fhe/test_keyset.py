@@ -1,6 +1,5 @@
 """The stated keys are those that Concrete's compiler chooses, and Veil describes and writes them as Concrete does."""
 
-
 import pytest
 
 from bench.parameters import compiler

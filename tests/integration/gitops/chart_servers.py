@@ -57,7 +57,7 @@ def packed(files: dict[str, str]) -> bytes:
 
 
 class ChartRequest(BaseHTTPRequestHandler):
-    server: "ChartServer"
+    server: ChartServer
 
     def do_GET(self) -> None:
         if self.server.hangs:

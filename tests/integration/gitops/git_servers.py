@@ -50,7 +50,7 @@ class Work(Repository):
 class Request(GitRequest):
     """Unless the server's ``instead`` has answered."""
 
-    server: "HttpsServer"
+    server: HttpsServer
     content: bytes
     """What was sent with it."""
 

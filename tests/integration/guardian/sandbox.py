@@ -105,11 +105,11 @@ def _have_own_files() -> None:
         _said("iptables", "-t", table, "-S")
 
 
-def _run(temporary: Path) -> "subprocess.Popen[bytes]":
+def _run(temporary: Path) -> subprocess.Popen[bytes]:
     return _start(temporary, sys.executable, "-m", "pytest", "-q", "-s", "-p", "no:cacheprovider", str(EVERYTHING))
 
 
-def _start(temporary: Path, *command: str) -> "subprocess.Popen[bytes]":
+def _start(temporary: Path, *command: str) -> subprocess.Popen[bytes]:
     """Returns once it has made everything."""
     temporary.mkdir()
     started = subprocess.Popen(command, cwd=ROOT, env={**os.environ, "TMPDIR": str(temporary)})
@@ -117,7 +117,7 @@ def _start(temporary: Path, *command: str) -> "subprocess.Popen[bytes]":
     return started
 
 
-def _kill(run: "subprocess.Popen[bytes]") -> None:
+def _kill(run: subprocess.Popen[bytes]) -> None:
     assert run.poll() is None
     run.send_signal(signal.SIGKILL)
     run.wait()

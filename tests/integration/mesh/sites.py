@@ -43,7 +43,7 @@ class Site:
         self.transfer = Transfer(self.host, blobs, self.store, self.quota, limits)
         self.nursery: trio.Nursery | None = None
 
-    def register(self, *others: "Site") -> None:
+    def register(self, *others: Site) -> None:
         """Exactly ``others`` are its peers, and it dials them."""
         assert self.nursery is not None
         self.registered = {other.peer for other in others}

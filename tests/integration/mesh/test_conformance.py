@@ -258,5 +258,5 @@ async def test_one_struck_off_is_cut_off_and_comes_back_when_allowed(trio_of):
             try:
                 assert await c.request(a.peer_id, "echo/1", b"y", deadline_s=1) == c.peer_id[:4] + b"y"
                 break
-            except (MeshUnavailable, DeadlineExceeded):
+            except MeshUnavailable, DeadlineExceeded:
                 await asyncio.sleep(0.1)

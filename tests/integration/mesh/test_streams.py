@@ -49,7 +49,7 @@ class Member:
 
         self.host.open = counted  # type: ignore[method-assign]
 
-    def sees_alive(self, others: "list[Member]") -> bool:
+    def sees_alive(self, others: list[Member]) -> bool:
         entries = [self.heartbeat.swim.roster.get(other.peer) for other in others if other is not self]
         return all(entry is not None and entry.state is PeerState.ALIVE for entry in entries)
 

@@ -27,7 +27,7 @@ def available() -> str | None:
 
 
 @contextmanager
-def running(directory: Path, *, bridge: str = "") -> "Iterator[PrivateDockerd]":
+def running(directory: Path, *, bridge: str = "") -> Iterator[PrivateDockerd]:
     """One with a containerd of its own, both in ``directory``; skips the test with the reason where that cannot be."""
     if (reason := daemon.why_unavailable() or available()) is not None:
         pytest.skip(reason)

@@ -290,7 +290,7 @@ def _traces(one: PrivateContainerd, pids: set[int]) -> dict[str, list[str]]:
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             words = path.read_bytes().split(b"\0")
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue
         if any(bytes(one.directory) in word for word in words) and b"containerd" in words[0]:
             commands.append(str(words))

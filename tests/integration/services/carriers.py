@@ -57,7 +57,7 @@ class Node:
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell, block=own)
         self.processes: list[subprocess.Popen[bytes]] = []
 
-    def _tell(self, attached: "list[Attached]") -> None:
+    def _tell(self, attached: list[Attached]) -> None:
         self.supervisor.tell(
             ServedInstance(
                 address=str(one.address),
@@ -97,12 +97,12 @@ class Node:
 
     def learn(
         self,
-        nodes: "list[Node]",
+        nodes: list[Node],
         *,
         homes: Identity = HOME,
         ready: bool = True,
-        members: "list[Node] | None" = None,
-        doors: "list[ServiceAddress] | None" = None,
+        members: list[Node] | None = None,
+        doors: list[ServiceAddress] | None = None,
         policies: NamespacePolicies | None = None,
         is_open: bool = False,
     ) -> None:

@@ -57,7 +57,7 @@ class Node:
         self.running = CarrierSupervisor(directory, address=GATEWAY, listen="0.0.0.0:0", cgroup=cgroup_of(directory))
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
 
-    def _tell(self, attached: "list[Attached]") -> None:
+    def _tell(self, attached: list[Attached]) -> None:
         self.running.tell(
             ServedInstance(address=str(a.address), namespace=a.namespace, names=a.names, own=a.own) for a in attached
         )

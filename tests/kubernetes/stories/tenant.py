@@ -70,13 +70,13 @@ class Tenant:
         file.write_text("\n---\n".join(map(json.dumps, objects)))
         self.veil("apply", "-f", str(file))
 
-    def list(self, resource: Resource) -> "list[Obj]":
+    def list(self, resource: Resource) -> list[Obj]:
         with self._client() as client:
             items = client.list(resource, "default" if resource.namespaced else "")["items"]
         self._keep(resource.plural, json.dumps(items))
         return list(items)
 
-    def instances(self, name: str) -> "list[Obj]":
+    def instances(self, name: str) -> list[Obj]:
         return [one for one in self.list(INSTANCES) if one["metadata"]["name"].startswith(f"{name}-")]
 
     def status(self, name: str) -> Obj:

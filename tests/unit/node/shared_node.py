@@ -108,7 +108,7 @@ class SharedNode(Host):
         work = ClaimWork(claims, restic, self.clock, owns=lambda of: False, has_directories=True, settings=settings)
         self.jobs = BackupJobs(Mock(), self.clock, work.carry_out, has_replaced=work.has_replaced)
 
-    async def __aenter__(self) -> "SharedNode":
+    async def __aenter__(self) -> SharedNode:
         await self.agent.start()
         return self
 

@@ -60,7 +60,7 @@ class World:
         self.view = NodeView(self.projection, lambda: None)
         self.reports = InstanceReports(self.store, self.projection, LoopClock())
 
-    async def start(self) -> "World":
+    async def start(self) -> World:
         for mesh, peer in ((self.mesh, self.other), (self.far, self.identity)):
             await mesh.start()
             mesh.allow({peer.peer_id: ()})

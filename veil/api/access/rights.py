@@ -110,7 +110,7 @@ def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
             checks[verb](caller, kind)
         elif verb in ("update", "patch"):
             check_update(caller, kind, status=subresource == "status")
-    except (Forbidden, Rejected):
+    except Forbidden, Rejected:
         return False
     return True
 

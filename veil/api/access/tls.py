@@ -24,7 +24,7 @@ class ApiCertificates:
     key: Path
 
     @classmethod
-    def of(cls, directory: Path) -> "ApiCertificates":
+    def of(cls, directory: Path) -> ApiCertificates:
         return cls(directory / "ca.crt", directory / "server.crt", directory / "server.key")
 
     @property

@@ -55,7 +55,7 @@ class _ViewedStore:
     def count(self, kind: str) -> int:
         return len(self.list(kind))
 
-    def grouped(self, kind: str, group_of: GroupOf) -> "_ViewedGroups":
+    def grouped(self, kind: str, group_of: GroupOf) -> _ViewedGroups:
         return _ViewedGroups(self._store.grouped(kind, group_of), self._shows)
 
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:

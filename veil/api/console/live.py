@@ -110,7 +110,7 @@ async def _refused(answer: Any) -> str:
     """Returns the message of the node's refusal, or else a sentence with its status code."""
     try:
         return str(msgspec.json.decode(await answer.read(), type=dict[str, Any])["message"])
-    except (msgspec.DecodeError, UnicodeDecodeError, KeyError):
+    except msgspec.DecodeError, UnicodeDecodeError, KeyError:
         return f"the node answers with {answer.status}"
 
 

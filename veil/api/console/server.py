@@ -189,7 +189,7 @@ class Console:
     async def _begin(self, request: web.Request) -> web.Response:
         try:
             fields = msgspec.json.decode(await request.read(), type=dict[str, str])
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             return refusal(400, 'a session begins with {"ticket": "…"}')
         if self._entrance is None or "ticket" in fields:
             halves = self._sessions.open(fields.get("ticket", ""))

@@ -60,7 +60,7 @@ class SigningTexts:
         """Returns what was to be signed at ``host``; None if this process did not make the nonce, or it is too old or used."""
         try:
             made_s, raw, random, proof = _NONCE.unpack(base58.b58decode(nonce))
-        except (ValueError, struct.error):
+        except ValueError, struct.error:
             return None
         is_authentic = hmac.compare_digest(proof, self._proof(made_s, raw, random, host))
         if not is_authentic or nonce in self._used or self._now_s() >= made_s + TEXT_S:

@@ -26,7 +26,7 @@ class Upstream:
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
         self._session = aiohttp.ClientSession(connector=connector(config), timeout=timeout, auto_decompress=False)  # noqa: TID251 - the user names the node
 
-    def with_token_of(self, config: KubeConfig) -> "Upstream":
+    def with_token_of(self, config: KubeConfig) -> Upstream:
         """Returns the same connections for another user of the node."""
         other = copy(self)
         other._config = config

@@ -167,7 +167,7 @@ class FitQuestions:
         name = trial["metadata"]["name"]
         try:
             await self._sources.writer.delete(trial)
-        except (NotFound, NotSeenYet):
+        except NotFound, NotSeenYet:
             return True
         except VeilError as error:
             log.warning("the trial %s/%s stays until a home node removes it: %s", namespace, name, error.message)

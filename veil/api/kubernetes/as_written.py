@@ -56,7 +56,7 @@ def _read(text: str, kind: str) -> tuple[Any, Any]:
         written = msgspec.json.decode(text)
         if written["kind"] == kind:
             return written["spec"], Admitted.of(validate_object({**written, "apiVersion": API_VERSION}, kinds=(kind,))).spec
-    except (msgspec.DecodeError, VeilError, KeyError, TypeError, ValueError):  # the last for a list with organisations' names
+    except msgspec.DecodeError, VeilError, KeyError, TypeError, ValueError:  # the last for a list with organisations' names
         pass
     return None, None
 

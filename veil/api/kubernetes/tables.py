@@ -47,7 +47,7 @@ def _cell_or_mark(obj: Obj, column: Column, now_s: float) -> Any:
     """Any writer can put a malformed object on the chain, which must not hide the other rows."""
     try:
         return cell(obj, column, now_s)
-    except (ArithmeticError, AttributeError, KeyError, TypeError, ValueError):
+    except ArithmeticError, AttributeError, KeyError, TypeError, ValueError:
         return "<invalid>"
 
 

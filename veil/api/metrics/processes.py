@@ -16,7 +16,7 @@ def processes(pids: Mapping[str, int]) -> Iterator[Metric]:
             with process.oneshot():
                 times = process.cpu_times()
                 resident = process.memory_info().rss
-        except (psutil.NoSuchProcess, psutil.AccessDenied):
+        except psutil.NoSuchProcess, psutil.AccessDenied:
             continue
         cpu.add_metric([name], times.user + times.system)
         memory.add_metric([name], resident)

@@ -28,7 +28,7 @@ class Backend:
     reset: watches.Signal = field(default_factory=watches.Signal)
     """This signal ends the watches. It fires when ``caller.visible`` admits other objects than before."""
 
-    def of(self, request: web.Request) -> "Backend":
+    def of(self, request: web.Request) -> Backend:
         """Returns the backend for the request's user, whose ``closing`` is also set when the user's permission ends."""
         permit = request.get(PERMIT)
         return self if permit is None else replace(self, caller=permit.caller, closing=permit.ended)

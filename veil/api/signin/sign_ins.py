@@ -35,7 +35,7 @@ class SignIns:
                 provider.OidcProvider(settings, directory / "provider.json", clock), self.tokens, clock, random
             )
 
-    def people(self) -> "People":
+    def people(self) -> People:
         """Returns what signs people in. Raises NotFound without a provider."""
         if self._people is None:
             raise NotFound("this node has no provider to sign in with", hint="its operator has to set VEIL_OIDC_ISSUER")

@@ -95,7 +95,7 @@ async def _resize(session: ExecSession, text: bytes) -> None:
         size = json.loads(text)
         columns = int(size["Width"])
         rows = int(size["Height"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return
     if 0 < columns <= 10_000 and 0 < rows <= 10_000:
         await session.resize(columns, rows)

@@ -66,7 +66,7 @@ async def respond(request: web.Request, open_port: OpenPort, closing: asyncio.Ev
     return socket
 
 
-async def _carry(carrying: "_Streams | _Channels", closing: asyncio.Event) -> None:
+async def _carry(carrying: _Streams | _Channels, closing: asyncio.Event) -> None:
     work = [asyncio.ensure_future(carrying.run()), asyncio.ensure_future(closing.wait())]
     try:
         await asyncio.wait(work, return_when=asyncio.FIRST_COMPLETED)

@@ -49,7 +49,7 @@ class Requests:
         self._packed = packed
         self.__sessions: dict[bool, aiohttp.ClientSession] = {}  # noqa: TID251 - this package judges the addresses
 
-    async def __aenter__(self) -> "Requests":
+    async def __aenter__(self) -> Requests:
         return self
 
     async def __aexit__(self, *_: object) -> None:

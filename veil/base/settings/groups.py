@@ -15,7 +15,7 @@ def setting(variable: str, doc: str, parse: Callable[[str], Any] = str, default:
     return field(metadata=metadata) if default is MISSING else field(metadata=metadata, default=default)
 
 
-def default_text(item: "Field[Any]") -> str:
+def default_text(item: Field[Any]) -> str:
     """Returns a setting's default as an operator would write it. It is empty if the setting has none."""
     if item.default is MISSING or item.default is None:
         return ""

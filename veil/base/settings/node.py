@@ -443,6 +443,6 @@ GROUPS = {
 }
 
 
-def settings_by_variable() -> "dict[str, tuple[str, Field[Any]]]":
+def settings_by_variable() -> dict[str, tuple[str, Field[Any]]]:
     """Every setting by its variable: which group of NodeSettings it is in ("" for none), and its field there."""
     return {item.metadata["variable"]: (group, item) for group, kind in GROUPS.items() for item in fields(kind) if item.metadata}

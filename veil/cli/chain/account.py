@@ -18,7 +18,7 @@ def account_options(function: F) -> F:
     return keystore_option(click.option("--passphrase-file", type=PATH, help="a file with the keystore's passphrase")(function))
 
 
-def open_account(directory: Path, keystore: str | None, passphrase_file: Path | None) -> "Signer":
+def open_account(directory: Path, keystore: str | None, passphrase_file: Path | None) -> Signer:
     from veil.cluster.chain.transactions.keystore import open_signer
 
     def ask(question: str) -> str:

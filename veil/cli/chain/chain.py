@@ -95,7 +95,7 @@ def status(directory: Path, output: str | None) -> None:
     click.echo(dump(_document(current_status), output) if output else "\n".join(_lines(current_status)))
 
 
-def _document(chain_status: "ChainStatus") -> dict[str, Any]:
+def _document(chain_status: ChainStatus) -> dict[str, Any]:
     return {
         "height": chain_status.height,
         "ageSeconds": round(chain_status.age_s),
@@ -122,7 +122,7 @@ def _document(chain_status: "ChainStatus") -> dict[str, Any]:
     }
 
 
-def _lines(chain_status: "ChainStatus") -> list[str]:
+def _lines(chain_status: ChainStatus) -> list[str]:
     from veil.cluster.members_chain.status import advice_on
 
     if chain_status.is_stopped:

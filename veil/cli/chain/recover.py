@@ -60,7 +60,7 @@ def recover(
         raise ConfigInvalid(f"{file}: {error}", hint="name a new file, or one that this command has written") from error
 
 
-async def _step(file: Path, names: tuple[set[str], set[str]], directory: Path, signer: Callable[[], "Signer"]) -> str:
+async def _step(file: Path, names: tuple[set[str], set[str]], directory: Path, signer: Callable[[], Signer]) -> str:
     """Drafts, signs or applies the removal in ``file``, as far as its signatures allow. Returns what to tell the user.
 
     ``names`` has the names after --without, and those after --with.

@@ -23,7 +23,7 @@ async def standstill_at(directory: Path, endpoints: Endpoints) -> Standstill | N
             if not ChainFiles(directory).genesis.exists():
                 return await _ask_node(directory, endpoints)
             status = await chain_status(directory)
-    except (VeilError, OSError):
+    except VeilError, OSError:
         return None
     return Standstill(status.height, tuple(status.silent)) if status.is_stopped else None
 

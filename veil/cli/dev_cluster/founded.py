@@ -65,7 +65,7 @@ async def up_founded(layout: Layout, plan: DevPlan, steps: Steps) -> None:
     say_how_to_go_on(layout, steps)
 
 
-async def _found(terminals: "_Terminals", steps: Steps) -> None:
+async def _found(terminals: _Terminals, steps: Steps) -> None:
     founder, *joiners = ORGANISATIONS
     members = ORGANISATIONS
     with steps.step(f"{founder}$ veil found {CLUSTER}"):

@@ -145,7 +145,7 @@ async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection
                 if not unmet and any(entry["type"] == OWN_CONDITION for entry in conditions):
                     return
                 missing = "; ".join(f"{entry['type']}: {entry['reason']} {entry['message']}" for entry in unmet) or missing
-            except (NodeUnavailable, NotFound):
+            except NodeUnavailable, NotFound:
                 pass
             await asyncio.sleep(POLL_S)
     raise NodeUnavailable(f"{node.name} is not ready after {timeout_s:.0f} s: {missing}", hint=f"see {log_file}")

@@ -95,7 +95,7 @@ def _founded_here(connection: NodeConnection) -> Path | None:
     return usual_directory()
 
 
-def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[CheckResult], ClusterFacts]":
+def _examine(connection: NodeConnection, directory: Path | None) -> tuple[list[CheckResult], ClusterFacts]:
     from veil.cli.diagnosis.cluster_facts import ClusterFacts
 
     if directory is None:
@@ -106,7 +106,7 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
 
     try:
         answers = read_answers(directory)
-    except (VeilError, OSError):  # the other checks say what is unreadable
+    except VeilError, OSError:  # the other checks say what is unreadable
         answers = None
     if answers and not answers.organisation:
         return [founding_checks.not_admitted(answers), *way_checks.findings(directory, answers, [])], ClusterFacts()
@@ -120,7 +120,7 @@ def _examine(connection: NodeConnection, directory: Path | None) -> "tuple[list[
     return results + (way_checks.findings(directory, answers, facts.nodes) if answers else []), facts
 
 
-def _ways_from_here(facts: "ClusterFacts") -> tuple[list[CheckResult], str]:
+def _ways_from_here(facts: ClusterFacts) -> tuple[list[CheckResult], str]:
     """Returns the checks `way` if the node runs on this machine, and else a sentence with the command that gives them."""
     from veil.cli.diagnosis.founded import way_checks
     from veil.cli.diagnosis.founded.checks import directory_of
@@ -139,7 +139,7 @@ def _ways_from_here(facts: "ClusterFacts") -> tuple[list[CheckResult], str]:
 
 def _ask_node(
     connection: NodeConnection, directory: Path | None, earlier: list[CheckResult], *, is_founded: bool
-) -> "tuple[list[CheckResult], ClusterFacts]":
+) -> tuple[list[CheckResult], ClusterFacts]:
     """Adds the node's own results to the ``earlier`` ones, and words all for the kind of cluster."""
     from veil.cli.diagnosis.cluster_facts import ClusterFacts, read_facts
     from veil.client.blocking import BlockingClient, unix_config
@@ -172,7 +172,7 @@ def _in_directory(directory: Path) -> Iterator[CheckResult]:
         yield from timelock_checks.findings(directory)
 
 
-def _through_api(client: "BlockingClient", facts: "ClusterFacts") -> Iterator[CheckResult]:
+def _through_api(client: BlockingClient, facts: ClusterFacts) -> Iterator[CheckResult]:
     """Raises what the client raises."""
     from veil import __version__
     from veil.cli.diagnosis import block_checks, home_checks, lending_checks, node_checks, sealing_checks, workload_checks
@@ -198,7 +198,7 @@ def _through_api(client: "BlockingClient", facts: "ClusterFacts") -> Iterator[Ch
         yield from checks.findings(client)
 
 
-def _after_an_update(facts: "ClusterFacts", directory: Path | None) -> Iterator[CheckResult]:
+def _after_an_update(facts: ClusterFacts, directory: Path | None) -> Iterator[CheckResult]:
     from veil.base.settings.loading import load_settings
     from veil.cli.diagnosis import update_checks
 

@@ -18,7 +18,7 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
     """Yields nothing for a user who does not operate the node, or for a node before 0.10.0."""
     try:
         workloads = client.send(Call(method="GET", path=f"{NODES.prefix}/exposedworkloads"))["items"]
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return
     if shared := [workload for workload in workloads if workload["sharedWithCommittee"]]:
         todo = _RESEAL

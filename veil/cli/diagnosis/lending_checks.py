@@ -14,7 +14,7 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
     """Yields nothing for a user who does not operate the node, or for a node before 0.9.0."""
     try:
         report = client.send(lending())
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return
     if report["share"] is not None:
         yield CheckResult("lending", Level.OK, f"a fixed share: {','.join(map('='.join, report['share'].items()))}")

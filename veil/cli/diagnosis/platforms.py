@@ -24,7 +24,7 @@ def image_notes(message: str) -> Iterator[str]:
         yield f"the image is for other processors than its node's: {_REMEDY}"
 
 
-def program_notes(client: "BlockingClient", namespace: str, instance: str) -> Iterator[str]:
+def program_notes(client: BlockingClient, namespace: str, instance: str) -> Iterator[str]:
     """Yields the remedy if the log of a failed Instance shows that its node cannot execute its program."""
     from veil.client.kinds import INSTANCES
     from veil.errors import VeilError

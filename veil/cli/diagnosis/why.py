@@ -121,7 +121,7 @@ def _of_reason(reason: str) -> Diagnosis:
 # finding the diagnoses
 
 
-def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Diagnosis]:
+def _diagnoses(client: BlockingClient, target: str, namespace: str) -> list[Diagnosis]:
     """Returns the diagnoses of the object that ``target`` names. Raises NotFound."""
     from veil.cli.diagnosis.claim_notes import condition_of
     from veil.client.command_line.missing import ObjectMissing
@@ -158,7 +158,7 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
     return [*of_workload(workload, instances), *_of_results(client, workload, instances, namespace)]
 
 
-def _of_results(client: "BlockingClient", workload: Obj, instances: list[Obj], namespace: str) -> Iterator[Diagnosis]:
+def _of_results(client: BlockingClient, workload: Obj, instances: list[Obj], namespace: str) -> Iterator[Diagnosis]:
     """Yields how far the review of each ended instance is. No status has that, so it asks the sites of a workload's datasets."""
     from veil.errors import VeilError
     from veil.model.manifest.datasets import datasets_of
@@ -305,7 +305,7 @@ def _diagnosis(kind: str, obj: Obj, condition: str, entry: StatusCondition) -> D
 # what the surroundings add
 
 
-def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+def _with_notes(client: BlockingClient, where: str, diagnosis: Diagnosis) -> Diagnosis:
     """Adds public facts that narrow the cause down: labels that no node has, members that this node does not reach."""
     from veil.cli.diagnosis.rule_notes import affinity_notes, apart_notes
     from veil.cli.diagnosis.site_notes import dataset_notes, site_notes
@@ -368,7 +368,7 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     return diagnosis
 
 
-def _founder_notes(client: "BlockingClient") -> Iterator[str]:
+def _founder_notes(client: BlockingClient) -> Iterator[str]:
     """Yields for whom the first keys wait; nothing for a role that may not read the cluster's overview."""
     from veil.client.kinds import NODES
     from veil.client.requests import Call
@@ -377,13 +377,13 @@ def _founder_notes(client: "BlockingClient") -> Iterator[str]:
 
     try:
         report = client.send(Call(method="GET", path=f"{NODES.prefix}/overview"))
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return
     if awaited := awaited_founders(report):
         yield f"the first keys wait for {awaited} to join"
 
 
-def _with_way_out(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+def _with_way_out(client: BlockingClient, where: str, diagnosis: Diagnosis) -> Diagnosis:
     """Replaces the advice to add a node or make room, where the workload itself rules that out."""
     from veil.cli.diagnosis.rule_notes import LACKS_A_PLACE, way_out
 
@@ -392,7 +392,7 @@ def _with_way_out(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     return diagnosis._replace(todo=way_out(_workload_of(client, where, diagnosis), diagnosis.reason) or diagnosis.todo)
 
 
-def _with_cordons(client: "BlockingClient", where: str, diagnoses: list[Diagnosis]) -> list[Diagnosis]:
+def _with_cordons(client: BlockingClient, where: str, diagnoses: list[Diagnosis]) -> list[Diagnosis]:
     """Adds which replicas run on a cordoned node. All may be well with them, and yet hold up its drain."""
     from veil.client.kinds import INSTANCES, NODES
     from veil.errors import Forbidden
@@ -416,7 +416,7 @@ def _with_cordons(client: "BlockingClient", where: str, diagnoses: list[Diagnosi
     return [first._replace(notes=(*first.notes, *notes[:NAMED_MAX])), *others]
 
 
-def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> list[Diagnosis]:
+def _with_standstill(client: BlockingClient, diagnoses: list[Diagnosis]) -> list[Diagnosis]:
     """Adds the node's condition while the chain stands. Waiting is then no advice for a placement that needs a block."""
     from veil.client.kinds import NODES
     from veil.errors import Forbidden
@@ -444,7 +444,7 @@ def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:
     return diagnosis._replace(notes=tuple(node_notes(nodes)), todo=todo)
 
 
-def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
+def _workload_of(client: BlockingClient, where: str, diagnosis: Diagnosis) -> Obj:
     from veil.client.kinds import INSTANCES, WORKLOADS
 
     name = diagnosis.subjects[0]
@@ -454,7 +454,7 @@ def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> 
     return client.find(WORKLOADS, name, where) or {}
 
 
-def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
+def _placement_of(client: BlockingClient, where: str, diagnosis: Diagnosis) -> Obj:
     """Returns what the diagnosed workload asks of nodes."""
     from veil.model.manifest.runtime_class import selecting
 
@@ -464,7 +464,7 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
 
 
-def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+def _with_claim_notes(client: BlockingClient, where: str, diagnosis: Diagnosis) -> Diagnosis:
     """Adds the state of the replica's claims, which shows whether their owner has to decide something.
 
     The replica's own status says only that its data is not available.
@@ -486,7 +486,7 @@ def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis
     return diagnosis._replace(notes=tuple(notes))
 
 
-def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:
+def _organisation_notes(client: BlockingClient, where: str, placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     from veil.client.kinds import NAMESPACES
     from veil.model.manifest.validation.secret_reach import unknown_notes
     from veil.model.manifest.values.organisations import FIELD, named_in
@@ -496,13 +496,13 @@ def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, no
         yield from unknown_notes(organisations, nodes)
 
 
-def _owner_of(client: "BlockingClient", where: str) -> str:
+def _owner_of(client: BlockingClient, where: str) -> str:
     from veil.client.kinds import NAMESPACES
 
     return str(((client.find(NAMESPACES, where) or {}).get("status") or {}).get("owner", "ACCOUNT"))
 
 
-def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
+def missing_notes(client: BlockingClient, where: str, workload: Obj) -> Iterator[str]:
     """Yields the missing objects that the workload's template names, as far as this node can read the template."""
     from veil.client.kinds import CLAIMS, find
     from veil.model.manifest.references import references
@@ -616,7 +616,7 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
 # what is printed
 
 
-def _shown_kind(client: "BlockingClient", where: str, diagnosis: Diagnosis, target: str) -> str:
+def _shown_kind(client: BlockingClient, where: str, diagnosis: Diagnosis, target: str) -> str:
     """Returns the kind as kubectl shows it. A user who asks for workload/NAME reads Workload."""
     from veil.client.kinds import WORKLOADS, find
     from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS

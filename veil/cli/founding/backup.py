@@ -58,7 +58,7 @@ def backup(file: str, recipients: tuple[str, ...], passphrase_file: Path | None,
     click.echo("it has no data of claims, neither yours nor guests' (docs/how-to/look-after-a-node.md#back-it-up)", err=True)
 
 
-def _check_target(path: Path, directory: Path, backup: "NodeBackup") -> None:
+def _check_target(path: Path, directory: Path, backup: NodeBackup) -> None:
     from veil.cli.node_backup.archive import NodeBackup
     from veil.cli.node_backup.encryption import is_encrypted
 

@@ -87,7 +87,7 @@ def found(
     print_report(directory, output)
 
 
-async def _found(machine: "NewMachine") -> None:
+async def _found(machine: NewMachine) -> None:
     from veil.cli.founding.machine import ask_chain
 
     if machine.answers.rpc:
@@ -101,7 +101,7 @@ async def _found(machine: "NewMachine") -> None:
     machine.say_how_to_go_on()
 
 
-async def _deploy(machine: "NewMachine") -> None:
+async def _deploy(machine: NewMachine) -> None:
     from veil.cluster.chain.organisations.founding import FOUNDING_GAS, Founder, found_registry, registry_address
     from veil.cluster.chain.transactions.signer import LocalSigner
     from veil.cluster.channel.contract import channel_creation

@@ -76,7 +76,7 @@ def invite(
         click.echo(f"when they call you with six words: veil approve {name}", err=True)
 
 
-async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_small: bool) -> "InvitationLine":
+async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_small: bool) -> InvitationLine:
     from msgspec.structs import asdict
 
     from veil.base.identity import Identity
@@ -138,7 +138,7 @@ def _address_in_own_network() -> str:
     return str(addresses[0])
 
 
-async def _check_small_members(cluster: "OwnCluster") -> None:
+async def _check_small_members(cluster: OwnCluster) -> None:
     from veil.model.wire.compatibility import SMALL_MEMBERS
     from veil.model.wire.policy import least_version_in
 
@@ -147,7 +147,7 @@ async def _check_small_members(cluster: "OwnCluster") -> None:
         raise Conflict(f"small members need the least version {SMALL_MEMBERS.version}", hint=hint)
 
 
-async def _with_checkpoint(line: "InvitationLine", cluster: "OwnCluster") -> "InvitationLine":
+async def _with_checkpoint(line: InvitationLine, cluster: OwnCluster) -> InvitationLine:
     from msgspec.structs import asdict
 
     from veil.model.wire.compatibility import CHECKPOINTS

@@ -103,7 +103,7 @@ def join(
     print_report(directory, output)
 
 
-def _ask_line() -> "InvitationLine":
+def _ask_line() -> InvitationLine:
     """Asks for the invitation, and for more of it while it is incomplete.
 
     Mail programs break the line, and the shell would run the other pieces.
@@ -120,7 +120,7 @@ def _ask_line() -> "InvitationLine":
             text += more
 
 
-async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: bool) -> None:
+async def _join(machine: NewMachine, line: InvitationLine, *, is_confirmed: bool) -> None:
     from veil.cli.founding.inspection import inspect_founding
     from veil.cli.founding.machine import ask_chain
     from veil.cli.founding.report import cluster_report
@@ -151,7 +151,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
     machine.say_how_to_go_on()
 
 
-async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
+async def _await_approvals(machine: NewMachine, line: InvitationLine) -> JoinProgress:
     from veil.cluster.chain.organisations.requests import NO_HOST, sign_request
     from veil.node.founding.invitation import checkpoint_in, seats_in
     from veil.node.founding.reception import ask_inviter
@@ -181,7 +181,7 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
     return progress
 
 
-def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> None:
+def _prepare_small_member(machine: NewMachine, line: InvitationLine, admission: JoinProgress) -> None:
     """Stores the seats that the six words cover. The inviter only adds their addresses."""
     from veil.cluster.light_client.sources import write_sources
     from veil.model.wire.peers.light_client import ChainSource, ChainSources
@@ -193,7 +193,7 @@ def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admissi
     write_sources(machine.directory, ChainSources(chain_id=line.chain_id, seats=seats))
 
 
-def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> str:
+def _prepare_chain(machine: NewMachine, line: InvitationLine, admission: JoinProgress) -> str:
     """Returns the URL of this machine's endpoint of the members' chain. A small member's node serves that itself."""
     from veil.cluster.members_chain.files import PORT, ChainAddress
     from veil.cluster.members_chain.founding import prepare

@@ -493,7 +493,7 @@ def _address_faults(address: str) -> Iterator[str]:
         yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up --founded`"
     try:
         socket.getaddrinfo(address, None)  # noqa: TID251 - the operator names the own machine
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         yield f"--address: {address} does not resolve. If only the others can resolve it, add it to /etc/hosts"
 
 

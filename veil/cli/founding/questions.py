@@ -72,7 +72,7 @@ def ask_share(given: int | None) -> int:
     return int(answer(given, "--share", "The percentage of this machine that workloads may use", default=100, kind=PERCENT))
 
 
-def ask_lending(given: str | None, directory: Path, share_percent: int) -> "Terms":
+def ask_lending(given: str | None, directory: Path, share_percent: int) -> Terms:
     return ask_terms(given, directory, {"VEIL_CAPACITY_SHARE": str(share_percent / 100)})
 
 

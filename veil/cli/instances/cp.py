@@ -45,7 +45,7 @@ def cp(connection: NodeConnection, source: str, destination: str, container: str
     where = connection.namespace(path_namespace or namespace)
     instance = running_instance(connection, target, where)
 
-    def run(command: list[str], stdin: bool) -> "AbstractAsyncContextManager[Channels]":
+    def run(command: list[str], stdin: bool) -> AbstractAsyncContextManager[Channels]:
         return open_channels(connection.config(), INSTANCES, instance, where, command, container=container, stdin=stdin)
 
     asyncio.run(fetch(run, path, Path(destination)) if remote_source else send(run, Path(source), path))

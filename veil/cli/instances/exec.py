@@ -81,7 +81,7 @@ async def _run_command(
         return channels.exit_code or 0
 
 
-async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
+async def _send(channels: Channels, *, stdin: bool, tty: bool) -> None:
     """Sends the terminal's size whenever it changes, and the standard input until it ends."""
     loop = asyncio.get_running_loop()
     inputs: asyncio.Queue[bytes | None] = asyncio.Queue()
@@ -100,7 +100,7 @@ async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
             await channels.end_input()
 
 
-def _read(loop: asyncio.AbstractEventLoop, inputs: "asyncio.Queue[bytes | None]") -> None:
+def _read(loop: asyncio.AbstractEventLoop, inputs: asyncio.Queue[bytes | None]) -> None:
     """Reads the standard input into ``inputs``. An empty piece marks its end.
 
     It runs in a thread of its own, because the input may be a file, which an event loop cannot wait for.

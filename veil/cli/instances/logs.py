@@ -125,7 +125,7 @@ def logs(
         print_error(error)
 
 
-def _fetch_all(client: "BlockingClient", names: list[str], where: str, folder: Path) -> None:
+def _fetch_all(client: BlockingClient, names: list[str], where: str, folder: Path) -> None:
     """Fetches what each site has released. It fails if one instance lacks its results, so that no script takes a part for all."""
     from veil.cli.released_results import fetch_results
 
@@ -141,7 +141,7 @@ def _fetch_all(client: "BlockingClient", names: list[str], where: str, folder: P
         raise errors[-1]
 
 
-def _instances(client: "BlockingClient", target: str, where: str) -> "list[Obj]":
+def _instances(client: BlockingClient, target: str, where: str) -> list[Obj]:
     """Returns the instances that ``target`` means; none for a workload that is about to get some. Raises NotFound, Forbidden."""
     from veil.client.command_line.missing import ObjectMissing
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS, find
@@ -181,7 +181,7 @@ def _without_instance(name: str) -> NotFound:
     return NotFound(f"{name} has no Pod yet", hint=f"`veil describe {name}` shows why")
 
 
-def _selected(client: "BlockingClient", selector: str, where: str) -> "list[Obj]":
+def _selected(client: BlockingClient, selector: str, where: str) -> list[Obj]:
     """Returns the instances that match ``selector``, or else those whose pods do: pods have more labels. Raises NotFound."""
     from veil.client.kinds import INSTANCES, PODS
 
@@ -194,7 +194,7 @@ def _selected(client: "BlockingClient", selector: str, where: str) -> "list[Obj]
     raise NotFound(f"no Pod in namespace {where} has {selector}", hint="`veil get pods` lists them")
 
 
-def _replica_of(obj: "Obj") -> tuple[str | None, ...]:
+def _replica_of(obj: Obj) -> tuple[str | None, ...]:
     labels = obj["metadata"].get("labels") or {}
     return tuple(labels.get(f"veil.dev/{name}") for name in ("workload", "generation", "replica"))
 

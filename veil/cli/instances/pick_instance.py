@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from veil.client.command_line.connection import NodeConnection
 
 
-def running_instance(connection: "NodeConnection", target: str, where: str) -> str:
+def running_instance(connection: NodeConnection, target: str, where: str) -> str:
     """Returns the instance of ``target`` (NAME or KIND/NAME). For a workload it prefers one that is ready.
 
     Raises ConfigInvalid, NotFound.

@@ -56,7 +56,7 @@ def _pair(word: str) -> tuple[int, int]:
     return int(local), int(remote)
 
 
-async def _serve(config: "KubeConfig", namespace: str, instance: str, pairs: list[tuple[int, int]], address: str) -> None:
+async def _serve(config: KubeConfig, namespace: str, instance: str, pairs: list[tuple[int, int]], address: str) -> None:
     from veil.client.command_line.output import print_error
     from veil.client.forwards import forward
     from veil.errors import ConfigInvalid, VeilError

@@ -127,7 +127,7 @@ def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: s
             click.echo(f"{resource.singular}/{name} {'is ' * (was_paused == paused)}{'paused' if paused else 'resumed'}")
 
 
-def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
+def _revisions(client: BlockingClient, name: str, namespace: str) -> dict[int, Obj]:
     from veil.client.kinds import WORKLOADS
     from veil.client.rollouts import revision_kinds, revisions_in
 
@@ -135,7 +135,7 @@ def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int
     return revisions_in(live, {kind: client.list(kind, namespace)["items"] for kind in revision_kinds(live)})
 
 
-def _workloads(words: tuple[str, ...]) -> "list[tuple[Resource, str]]":
+def _workloads(words: tuple[str, ...]) -> list[tuple[Resource, str]]:
     """Returns each workload's name, and the kind by which the user names it."""
     from veil.errors import ConfigInvalid
 
@@ -147,7 +147,7 @@ def _workloads(words: tuple[str, ...]) -> "list[tuple[Resource, str]]":
     return targets
 
 
-def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -> None:
+def _follow(client: BlockingClient, name: str, where: str, timeout_s: float) -> None:
     """Prints each new state until the rollout is complete. Raises Conflict if it has failed, and DeadlineExceeded."""
     from veil.client.kinds import WORKLOADS
     from veil.errors import DeadlineExceeded

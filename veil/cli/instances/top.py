@@ -60,7 +60,7 @@ def top(
 _FIGURES = {"cpu": "cpuMilli", "memory": "memoryBytes", "disk": "diskBytes"}
 
 
-def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str, Any]]:
+def _used(client: BlockingClient, where: str, selector: str) -> list[dict[str, Any]]:
     """Returns what each instance uses. Raises NotFound if the node serves no metrics."""
     from veil.base.types import LABEL_BORROWER
     from veil.client.kinds import PODS, Resource
@@ -85,7 +85,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
     ]
 
 
-def _without_figures(client: "BlockingClient", where: str, selector: str, usages: list[dict[str, Any]]) -> list[str]:
+def _without_figures(client: BlockingClient, where: str, selector: str, usages: list[dict[str, Any]]) -> list[str]:
     """Returns the names of the running instances that ``usages`` lacks."""
     from veil.client.kinds import INSTANCES
     from veil.model.manifest.kubernetes.task_pools import is_pool

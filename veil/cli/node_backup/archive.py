@@ -52,7 +52,7 @@ class NodeBackup:
         return packed.getvalue()
 
     @classmethod
-    def from_bytes(cls, packed: bytes) -> "NodeBackup":
+    def from_bytes(cls, packed: bytes) -> NodeBackup:
         """Reads what :meth:`to_bytes` wrote. Raises InvalidInput."""
         try:
             with tarfile.open(fileobj=io.BytesIO(gzip.decompress(packed)), mode="r:") as archive:

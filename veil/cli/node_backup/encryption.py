@@ -78,7 +78,7 @@ def _identities(path: Path) -> list[object]:
 def _text(path: Path, option: str) -> str:
     try:
         return path.expanduser().read_text(encoding="utf-8-sig")
-    except (OSError, RuntimeError):  # the operator may have typed the secret itself, which these errors quote
+    except OSError, RuntimeError:  # the operator may have typed the secret itself, which these errors quote
         raise InvalidInput(f"the file that {option} names cannot be read", hint="name a file, and not its content") from None
     except UnicodeDecodeError:
         raise InvalidInput(f"{path} is no text in UTF-8", hint="save it as plain text") from None

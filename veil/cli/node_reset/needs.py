@@ -45,7 +45,7 @@ async def _validator_needs(directory: Path) -> list[str]:
         return []
     try:
         status = await asyncio.wait_for(chain_status(directory), CHAIN_DEADLINE_S)
-    except (VeilError, OSError):
+    except VeilError, OSError:
         return ["this machine may be a validator, and its chain does not answer: check `veil status` on another machine"]
     if not any(validator.is_own for validator in status.validators):
         return []

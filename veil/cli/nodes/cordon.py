@@ -30,7 +30,7 @@ def keystore_option(function: F) -> F:
 @keystore_option
 @optional_directory_option
 @click.pass_obj
-def cordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
+def cordon(connection: NodeConnection, node: str, keystore: Path | str | None, directory: Path | None) -> None:
     """Keep new replicas off NODE. Its present replicas stay. The node's operator, a vote or an administrator may do this."""
     _set(connection, node, keystore, directory, cordoned=True)
 
@@ -40,7 +40,7 @@ def cordon(connection: NodeConnection, node: str, keystore: "Path | str | None",
 @keystore_option
 @optional_directory_option
 @click.pass_obj
-def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
+def uncordon(connection: NodeConnection, node: str, keystore: Path | str | None, directory: Path | None) -> None:
     """Allow new replicas on NODE again."""
     _set(connection, node, keystore, directory, cordoned=False)
 
@@ -84,7 +84,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
     click.echo(f"node/{node} drained")
 
 
-def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str, Any]:
+def ask(client: BlockingClient, node: str, *, force: bool = False) -> dict[str, Any]:
     """Asks the node to continue its drain, and returns its answer. The answer of an older node lacks ``staying``."""
     from veil.client.kinds import NODES
     from veil.client.requests import subresource
@@ -107,7 +107,7 @@ def print_changes(remaining: list[dict[str, Any]], last_states: dict[str, str]) 
     return states
 
 
-def drain_timeout_error(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
+def drain_timeout_error(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> DeadlineExceeded:
     """Returns the error for a drain that has timed out. ``hint`` says what the user can do besides looking up the reasons."""
     from veil.errors import DeadlineExceeded
 
@@ -143,7 +143,7 @@ def _described(remaining: list[dict[str, Any]]) -> dict[str, str]:
     return texts
 
 
-def _set(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None, *, cordoned: bool) -> None:
+def _set(connection: NodeConnection, node: str, keystore: Path | str | None, directory: Path | None, *, cordoned: bool) -> None:
     from veil.errors import ConfigInvalid
 
     if keystore is None and not prints_call():
@@ -156,14 +156,14 @@ def _set(connection: NodeConnection, node: str, keystore: "Path | str | None", d
     _report(node, cordoned=cordoned, changed=True)
 
 
-def client_of(connection: NodeConnection, directory: Path | None) -> "BlockingClient":
+def client_of(connection: NodeConnection, directory: Path | None) -> BlockingClient:
     from veil.client.blocking import unix_config
     from veil.client.command_line.command_client import CommandClient
 
     return connection.client() if directory is None else CommandClient(unix_config(directory / "api.sock"))
 
 
-def _cordon(client: "BlockingClient", node: str, *, cordoned: bool) -> None:
+def _cordon(client: BlockingClient, node: str, *, cordoned: bool) -> None:
     from veil.client.kinds import NODES
 
     changed = bool(client.get(NODES, node)["spec"].get("unschedulable")) != cordoned
@@ -176,7 +176,7 @@ def _report(node: str, *, cordoned: bool, changed: bool) -> None:
     click.echo(f"node/{node} {'' if changed else 'already '}{'cordoned' if cordoned else 'uncordoned'}")
 
 
-async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, cordoned: bool) -> None:
+async def _sign(directory: Path, keystore: Path | str | None, node: str, *, cordoned: bool) -> None:
     from veil.cluster.chain.ports import NodeStatus
     from veil.errors import NotFound, did_you_mean
 

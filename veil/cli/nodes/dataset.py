@@ -204,7 +204,7 @@ def record(name: str | None, output: str, directory: Path) -> None:
 
 
 @contextmanager
-def _files(directory: Path) -> Iterator["DatasetFiles"]:
+def _files(directory: Path) -> Iterator[DatasetFiles]:
     from veil.base.settings.loading import load_settings
     from veil.host.datasets.site import DatasetFiles
 
@@ -216,7 +216,7 @@ def _files(directory: Path) -> Iterator["DatasetFiles"]:
         ) from error
 
 
-def _program(files: "DatasetFiles", name: str, image: str | None, request: str | None) -> "DatasetProgram":
+def _program(files: DatasetFiles, name: str, image: str | None, request: str | None) -> DatasetProgram:
     from veil.host.datasets.programs import DatasetProgram
 
     if image is not None:
@@ -228,7 +228,7 @@ def _program(files: "DatasetFiles", name: str, image: str | None, request: str |
     return files.requested(name, request or "")
 
 
-def _account(files: "DatasetFiles", terms: "DatasetTerms", owner: str) -> str:
+def _account(files: DatasetFiles, terms: DatasetTerms, owner: str) -> str:
     from veil.model.wire.datasets import APPROVED_OWNERS_MAX
 
     if not _ACCOUNT.fullmatch(owner):

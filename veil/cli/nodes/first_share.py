@@ -24,7 +24,7 @@ lend_option = click.option(
 _NOT_KNOWN_YET = {"VEIL_NODE_NAME": "new", "VEIL_CHAIN_RPC": "http://127.0.0.1", "VEIL_CONTRACT_ADDRESS": "0x" + "00" * 20}
 
 
-def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> "Terms":
+def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> Terms:
     """Returns the terms of a node that will have the settings ``values``. Raises InvalidInput, Conflict."""
     from veil.host.lending.shares import FREE, PROPOSED, check_room, read_share, share_text
     from veil.host.lending.terms import Terms
@@ -55,7 +55,7 @@ def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> 
     return default_terms
 
 
-def store_terms(directory: Path, terms: "Terms") -> None:
+def store_terms(directory: Path, terms: Terms) -> None:
     """Stores a new node's terms, and prints its share. Raises StorageUnavailable."""
     from veil.host.lending.shares import share_text
     from veil.host.lending.stored import write_terms
@@ -74,7 +74,7 @@ def warn_of_kept_terms(given: str | None, directory: Path) -> None:
         print_warning(f"--lend is only for a new node. This one goes on lending {share}: change that with `veil lend`")
 
 
-def _machine_settings(directory: Path, values: Mapping[str, str]) -> "NodeSettings":
+def _machine_settings(directory: Path, values: Mapping[str, str]) -> NodeSettings:
     """Reads only the settings that size the node: the others may still be missing."""
     from veil.base.settings.loading import load_settings
 

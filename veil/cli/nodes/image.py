@@ -175,7 +175,7 @@ def _warn_of_missing(namespace: str, connection: NodeConnection, directory: Path
 
 
 @asynccontextmanager
-async def _runtime_of(settings: "NodeSettings") -> AsyncIterator["Runtime"]:
+async def _runtime_of(settings: NodeSettings) -> AsyncIterator[Runtime]:
     from veil.node.runtimes import make_image_store
 
     if settings.runtime == "process":
@@ -188,7 +188,7 @@ async def _runtime_of(settings: "NodeSettings") -> AsyncIterator["Runtime"]:
         await runtime.close()
 
 
-async def _load_for_node(settings: "NodeSettings", layout: Path, name: str) -> list[LoadedImage]:
+async def _load_for_node(settings: NodeSettings, layout: Path, name: str) -> list[LoadedImage]:
     from veil.host.runtime.images.busybox import load_busybox
     from veil.host.runtime.images.reference import full_name
 
@@ -199,12 +199,12 @@ async def _load_for_node(settings: "NodeSettings", layout: Path, name: str) -> l
         return sorted([await _from_runtime(entry, runtime) for entry in await runtime.images() if entry.name in names])
 
 
-async def _list_of_node(settings: "NodeSettings") -> list[LoadedImage]:
+async def _list_of_node(settings: NodeSettings) -> list[LoadedImage]:
     async with _runtime_of(settings) as runtime:
         return sorted([await _from_runtime(entry, runtime) for entry in await runtime.images() if not entry.pulled])
 
 
-async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedImage]:
+async def _remove_from_node(settings: NodeSettings, name: str) -> list[LoadedImage]:
     from veil.host.runtime.images.reference import parse_reference
 
     reference = parse_reference(name)
@@ -217,11 +217,11 @@ async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedI
     return removed
 
 
-async def _from_runtime(entry: "Image", runtime: "Runtime") -> LoadedImage:
+async def _from_runtime(entry: Image, runtime: Runtime) -> LoadedImage:
     return LoadedImage(entry.name, next(iter(entry.digests), ""), "", await runtime.image_bytes(entry.name))
 
 
-def _from_namespace(stored_image: "NamespaceImage", namespace: str) -> LoadedImage:
+def _from_namespace(stored_image: NamespaceImage, namespace: str) -> LoadedImage:
     return LoadedImage(stored_image.name, stored_image.digest, namespace, sum(stored_image.blobs.values()))
 
 

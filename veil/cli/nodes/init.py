@@ -63,7 +63,7 @@ def init(
     registry: Path | None,
     name: str | None,
     address: str | None,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     lend: str | None,
     output: str,
 ) -> None:
@@ -256,7 +256,7 @@ def address_settings(address: str | None) -> dict[str, str]:
     return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": f"{place}{tunnel}"}
 
 
-def _make_files(directory: Path, values: dict[str, str], terms: "Terms | None") -> tuple[dict[str, Any], list[Path]]:
+def _make_files(directory: Path, values: dict[str, str], terms: Terms | None) -> tuple[dict[str, Any], list[Path]]:
     """Makes the node's missing files. Returns the fields to print, and the files that existed already.
 
     If the operator's account cannot be opened, nothing is written.

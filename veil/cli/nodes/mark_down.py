@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 @keystore_option
 @directory_option
 def mark_down(
-    peer: "PeerId", signatures: tuple[bytes, ...], typed_data: bool, output: str, keystore: "Path | str | None", directory: Path
+    peer: PeerId, signatures: tuple[bytes, ...], typed_data: bool, output: str, keystore: Path | str | None, directory: Path
 ) -> None:
     """Sign that the node PEER is dead. Once enough operators have signed, it is marked down and rounds leave it out.
 
@@ -75,7 +75,7 @@ def mark_down(
         )
 
 
-def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Address]":
+def _operators(projection: Projection, peer: PeerId) -> dict[Address, Address]:
     """Returns the operators that may sign that ``peer`` is dead, each with its organisation. Raises NotFound, Conflict."""
     from veil.errors import Conflict, NotFound
     from veil.model.store.rows import MEMBER_STATUSES
@@ -88,7 +88,7 @@ def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Addre
     return {row.operator: row.organisation for row in members.values()}
 
 
-async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
+async def _message(chain: RegistryChain, peer: PeerId, incarnation: int) -> dict[str, Any]:
     from veil.cluster.chain.signed_messages import mark_down_message
 
     chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
@@ -97,7 +97,7 @@ async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> 
 
 
 async def _mark(
-    chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "dict[Address, Address]"
+    chain: RegistryChain, peer: PeerId, incarnation: int, signatures: Sequence[bytes], operators: dict[Address, Address]
 ) -> dict[str, Any]:
     """Collects the signatures, and marks the node down if they are enough.
 

@@ -145,7 +145,7 @@ def stop_containers(directory: Path, grace_max: str) -> None:
 @output_option
 @keystore_option
 @directory_option
-def register(output: str, keystore: "Path | str | None", directory: Path) -> None:
+def register(output: str, keystore: Path | str | None, directory: Path) -> None:
     """Register the node in --dir, with a proof that its key and its operator's account belong together.
 
     The node becomes a member once an administrator approves it. If an administrator registered it for this account, the command
@@ -154,7 +154,7 @@ def register(output: str, keystore: "Path | str | None", directory: Path) -> Non
     show(asyncio.run(_register(keystore, directory)), output, "an administrator approves it: `veil node approve PEER --dir …`")
 
 
-async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _register(keystore: Path | str | None, directory: Path) -> dict[str, Any]:
     from veil.base.identity import peer_id_in, peer_id_text
     from veil.base.settings.loading import load_settings
     from veil.client.command_line.output import print_warning
@@ -186,7 +186,7 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
 @output_option
 @keystore_option
 @directory_option
-def approve(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def approve(peer: PeerId, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Make the node PEER a member. Only an administrator may do this. The command verifies the node's proof first.
 
     A founded cluster admits a machine with `veil invite` and `veil approve`.
@@ -194,7 +194,7 @@ def approve(peer: "PeerId", output: str, keystore: "Path | str | None", director
     show(asyncio.run(_approve(peer, keystore, directory)), output, "it is a member")
 
 
-async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _approve(peer: PeerId, keystore: Path | str | None, directory: Path) -> dict[str, Any]:
     from veil.errors import NotFound, SignatureInvalid
 
     async with registry_read(directory, keystore) as (chain, projection):
@@ -216,7 +216,7 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
 @output_option
 @keystore_option
 @directory_option
-def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def remove(peer: PeerId, force: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Remove the node PEER from the registry, for example a squatter or a node whose operator is gone. An administrator does
     this. In a founded cluster it is a vote, unless the key of the node's own organisation signs.
 
@@ -248,7 +248,7 @@ def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | Non
 @output_option
 @keystore_option
 @directory_option
-def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def stake(amount: int, peer: PeerId | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Add AMOUNT ether to the node's stake. It can be slashed while the node is a member, and during the unbonding period."""
 
     async def act() -> dict[str, Any]:
@@ -267,7 +267,7 @@ def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str
 @output_option
 @keystore_option
 @directory_option
-def leave(timeout: str, now: bool, force: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def leave(timeout: str, now: bool, force: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Take the node in --dir out of the cluster. A member runs the command twice.
 
     The first run drains the node and makes it Leaving. After the unbonding period, the second run makes it Gone and pays the
@@ -280,7 +280,7 @@ def leave(timeout: str, now: bool, force: bool, output: str, keystore: "Path | s
     show(fields, output, payee_hint if fields["status"] == "Gone" and "payee" in fields else "")
 
 
-async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None, *, force: bool) -> dict[str, Any]:
+async def _leave(keystore: Path | str | None, directory: Path, limit_s: float | None, *, force: bool) -> dict[str, Any]:
     """Takes the next step of leaving. With ``limit_s`` None it does not wait for the node's replicas to move."""
     from veil.cli.nodes.key_holders import refuse_holder
     from veil.cluster.chain.ports import NodeStatus
@@ -309,7 +309,7 @@ async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float 
         return await registered(chain, peer) | {"paidOutEther": ether(credit_wei)} | payee_field
 
 
-async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_s: float) -> None:
+async def _empty(chain: RegistryChain, row: NodeRow, directory: Path, limit_s: float) -> None:
     """Drains the node, and returns once nothing runs on it. Raises Conflict, DeadlineExceeded."""
     from veil.cli.nodes import before_leave
     from veil.cluster.chain.governance.unsigned import sender_of
@@ -337,7 +337,7 @@ async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_
 @output_option
 @keystore_option
 @directory_option
-def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def vouch(peer: PeerId, no_more: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Vouch for the labels that the node PEER has now. That takes a vote, or an administrator.
 
     From then on the node's labels count only while they are exactly these. The host name is exempt.
@@ -345,7 +345,7 @@ def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | No
     show(asyncio.run(_vouch(peer, no_more, keystore, directory)), output, "")
 
 
-async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _vouch(peer: PeerId, no_more: bool, keystore: Path | str | None, directory: Path) -> dict[str, Any]:
     from veil.base.types import Digest
     from veil.cluster.chain.organisations.council import council_of
     from veil.cluster.chain.organisations.voting import by_vote
@@ -374,7 +374,7 @@ async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", d
 @output_option
 @keystore_option
 @directory_option
-def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def slash(peer: PeerId, amount: int, reason: bytes, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Move up to AMOUNT ether from the stake of PEER to the pool. Only an arbiter may do this.
 
     The registry stores the digest of the reason. The node in --dir keeps the file for other members.
@@ -397,7 +397,7 @@ def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Pa
 @output_option
 @keystore_option
 @directory_option
-def withdraw(to: "Address | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def withdraw(to: Address | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Collect everything that the registry owes the signing account, such as released stakes and returned bonds."""
 
     async def act() -> dict[str, Any]:

@@ -34,9 +34,7 @@ if TYPE_CHECKING:
 @output_option
 @keystore_option
 @directory_option
-def set_payee(
-    account: "Address | None", peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path
-) -> None:
+def set_payee(account: Address | None, peer: PeerId | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Have the node's stake paid to ACCOUNT instead of the operator, whose key is on the node. Without ACCOUNT, show the payee.
 
     The operator names the first payee, ideally before staking. From then on only the payee can change the payee or the operator.
@@ -64,7 +62,7 @@ def set_payee(
 @keystore_option
 @directory_option
 def set_operator(
-    account: "Address", accept_with: "Path | str | None", output: str, keystore: "Path | str | None", directory: Path
+    account: Address, accept_with: Path | str | None, output: str, keystore: Path | str | None, directory: Path
 ) -> None:
     """Make ACCOUNT the operator of the node in --dir, to change a key or to hand the node over. Its workloads keep running.
 
@@ -87,11 +85,11 @@ def set_operator(
     show(fields, output, {"Offered": offer_hint, "Withdrawn": ""}.get(fields.get("state", ""), restart_hint))
 
 
-def _accepting(account: "Address", directory: Path) -> str:
+def _accepting(account: Address, directory: Path) -> str:
     return f"veil node set-operator {account} --dir {shlex.quote(str(directory))} --keystore KEY"
 
 
-async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _hand_over(account: Address, keystore: Path | str | None, directory: Path) -> dict[str, Any]:
     """Offers the node, accepts it or withdraws an offer, all by the same call. Returns the node as it is afterwards."""
     from veil.base.identity import peer_id_in
     from veil.cluster.chain.governance.unsigned import sender_of
@@ -128,7 +126,7 @@ async def _hand_over(account: "Address", keystore: "Path | str | None", director
 @output_option
 @keystore_option
 @directory_option
-def reassign(peer: "PeerId", account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def reassign(peer: PeerId, account: Address, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Register the node PEER for ACCOUNT, in place of a Pending registration by another account. Only an administrator may.
 
     Both happen in one transaction, so a squatter cannot register the node again in between.
@@ -143,7 +141,7 @@ def reassign(peer: "PeerId", account: "Address", output: str, keystore: "Path | 
     show(asyncio.run(act()), output, f"{account} confirms it with `veil node register`; then run `veil node approve PEER`")
 
 
-async def _checked_registration(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
+async def _checked_registration(chain: RegistryChain, peer: PeerId, *, to_change: bool) -> dict[str, Any]:
     """Returns what the registry has of the node.
 
     Raises NotFound. With ``to_change`` it raises Forbidden if the signing account may not change the node.
@@ -162,7 +160,7 @@ async def _checked_registration(chain: "RegistryChain", peer: "PeerId", *, to_ch
     return registration
 
 
-def _check_share_journal(projection: "Projection", peer: "PeerId", directory: Path) -> None:
+def _check_share_journal(projection: Projection, peer: PeerId, directory: Path) -> None:
     """Raises Conflict unless the node's key share belongs to the journal in ``directory``.
 
     When the operator changes, the registry forgets the node's journals, and the next journal that asks gets the key share. Any

@@ -109,9 +109,9 @@ def apply(
 
 class _AppliedObject(NamedTuple):
     written_as: str
-    before: "Obj | None"
+    before: Obj | None
     """The object as it was before this command; None if it is new, or the output does not need it."""
-    after: "Obj"
+    after: Obj
 
 
 class _ApplyRun:
@@ -125,7 +125,7 @@ class _ApplyRun:
         self._objects_before: dict[int, Obj | None] = {}
         """What the first try found, by the ``id`` of the manifest's object. A second try may find what the first has written."""
 
-    def apply_all(self, connection: NodeConnection, manifests: "Sequence[GivenObject]", namespace: str) -> None:
+    def apply_all(self, connection: NodeConnection, manifests: Sequence[GivenObject], namespace: str) -> None:
         namespaced = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in manifests]
         again = "repeat the command: objects that were applied stay unchanged"
         run_batch(
@@ -137,7 +137,7 @@ class _ApplyRun:
             needed=lambda manifest: manifest.obj["kind"] == "Namespace",
         )
 
-    def _apply(self, client: "BlockingClient", manifest: "GivenObject") -> _AppliedObject:
+    def _apply(self, client: BlockingClient, manifest: GivenObject) -> _AppliedObject:
         from veil.client.kinds import of_object
         from veil.errors import Conflict, NotSeenYet
 
@@ -166,7 +166,7 @@ class _ApplyRun:
             click.echo(name if self._output else f"{name} {_what_happened(result.before, result.after)}{self.dry_run_note}")
 
 
-def _printed_name(obj: "Obj", written_as: str, output: str | None) -> str:
+def _printed_name(obj: Obj, written_as: str, output: str | None) -> str:
     """Returns KIND/NAME. With `-o` that is the stored kind, because programs read `-o name`."""
     from veil.client.kinds import of_object
     from veil.model.manifest.kubernetes.shared_names import printed_kind
@@ -175,7 +175,7 @@ def _printed_name(obj: "Obj", written_as: str, output: str | None) -> str:
     return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
 
 
-def _print_valid(manifests: "Sequence[GivenObject]", output: str | None) -> None:
+def _print_valid(manifests: Sequence[GivenObject], output: str | None) -> None:
     for manifest in manifests:
         name = _printed_name(manifest.obj, manifest.written_as, output)
         if output in ("json", "yaml"):
@@ -184,7 +184,7 @@ def _print_valid(manifests: "Sequence[GivenObject]", output: str | None) -> None
             click.echo(name if output else f"{name} valid (dry run)")
 
 
-def _refuse_crowded(manifests: "Sequence[GivenObject]") -> None:
+def _refuse_crowded(manifests: Sequence[GivenObject]) -> None:
     """Raises ManifestInvalid for workloads that a node would refuse as new ones, because their replicas cannot all start."""
     from veil.errors import FieldError, ManifestInvalid
     from veil.model.manifest.kubernetes.shared_names import WORKLOAD_FORMS
@@ -200,7 +200,7 @@ def _refuse_crowded(manifests: "Sequence[GivenObject]") -> None:
         raise ManifestInvalid(errors)
 
 
-def _grouping_key(obj: "Obj") -> tuple[str, str, str]:
+def _grouping_key(obj: Obj) -> tuple[str, str, str]:
     """Returns the kind, namespace and name by which :func:`independent_groups` groups an object.
 
     A pool counts as a TaskPool, though it is stored as a Workload: the Jobs after it become its tasks only once it exists.
@@ -212,11 +212,11 @@ def _grouping_key(obj: "Obj") -> tuple[str, str, str]:
     return "TaskPool" if is_pool(obj) else kind, namespace, name
 
 
-def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
+def _namer(objects: Sequence[GivenObject]) -> Callable[[GivenObject], str]:
     """Returns a function that names an object by kind and name, and also by namespace if ``objects`` are in several."""
     namespaces = {manifest.obj["metadata"].get("namespace") for manifest in objects} - {None}
 
-    def name(manifest: "GivenObject") -> str:
+    def name(manifest: GivenObject) -> str:
         metadata = metadata_of(manifest.obj)
         prefix = f"{metadata['namespace']}/" if len(namespaces) > 1 and "namespace" in metadata else ""
         return f"{manifest.obj['kind']} {prefix}{metadata['name']}"
@@ -224,7 +224,7 @@ def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
     return name
 
 
-def _prune(connection: NodeConnection, spared: "list[Obj]", labels: str, dry_run_note: str) -> None:
+def _prune(connection: NodeConnection, spared: list[Obj], labels: str, dry_run_note: str) -> None:
     from veil.cli.objects.prune import left_over
     from veil.client.kinds import ROLES
     from veil.features.gitops.retention import why_confirmed, why_kept

@@ -90,7 +90,7 @@ def independent_groups(items: Sequence[T], key: Callable[[T], tuple[str, str, st
 def run_batch(
     connection: NodeConnection,
     groups: Iterable[Sequence[T]],
-    work: "Callable[[BlockingClient, T], R]",
+    work: Callable[[BlockingClient, T], R],
     report: Callable[[R], None],
     action: BatchAction[T],
     *,
@@ -124,7 +124,7 @@ class _Group(Generic[T, R]):
     """Works on independent items in parallel threads. ``left`` collects the items that were not begun."""
 
     def __init__(
-        self, connection: NodeConnection, items: Sequence[T], work: "Callable[[BlockingClient, T], R]", action: BatchAction[T]
+        self, connection: NodeConnection, items: Sequence[T], work: Callable[[BlockingClient, T], R], action: BatchAction[T]
     ) -> None:
         self.items = items
         self.failures: list[tuple[T, Exception]] = []
@@ -179,7 +179,7 @@ class _Group(Generic[T, R]):
                 with suppress(Empty):
                     return self._outcomes[number].get(timeout=LOOK_S)
 
-    def _serve(self, client: "BlockingClient") -> None:
+    def _serve(self, client: BlockingClient) -> None:
         with client, suppress(IndexError):
             while True:
                 number = self._waiting.popleft()

@@ -44,13 +44,13 @@ def convert(file: Path | None) -> None:
             print_warning(f"{path}:{line}: {remark}")
 
 
-def converted(path: Path) -> "list[Converted]":
+def converted(path: Path) -> list[Converted]:
     """Returns the manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
     from veil.errors import ConfigInvalid
     from veil.model.manifest.compose.convert import convert as manifests_of
     from veil.model.manifest.parse import MANIFEST_MAX_BYTES
 
-    def look(relative_path: str) -> "Found":
+    def look(relative_path: str) -> Found:
         target = path.parent / Path(relative_path).expanduser()
         if target.is_dir():
             return _Folder(target)
@@ -119,7 +119,7 @@ def _content(path: Path) -> bytes:
     return Program(content) if os.access(path, os.X_OK) else content
 
 
-def printed(manifests: "list[Converted]") -> str:
+def printed(manifests: list[Converted]) -> str:
     """Returns the manifests as one file, each below the remarks on it."""
     from veil.model.manifest.values.yaml_text import as_yaml
 

@@ -68,7 +68,7 @@ def delete(
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
     from veil.model.kube_rules.selectors import selector as matching
 
-    def delete_one(client: "BlockingClient", target: "Doomed") -> "tuple[Doomed, str | None]":
+    def delete_one(client: BlockingClient, target: Doomed) -> tuple[Doomed, str | None]:
         """Deletes the object, and returns it with its uid if it was there."""
         resource, object_namespace, name, written_as = target
         try:
@@ -82,7 +82,7 @@ def delete(
                 raise
             return target, None
 
-    def print_deleted(result: "tuple[Doomed, str | None]") -> None:
+    def print_deleted(result: tuple[Doomed, str | None]) -> None:
         target, uid = result
         if uid is not None:
             deleted.append((target, uid))
@@ -125,7 +125,7 @@ def delete(
                     _await_gone(client, target, uid, deadline)
 
 
-def _kind_of(target: "Doomed") -> str:
+def _kind_of(target: Doomed) -> str:
     resource, _, _, written_as = target
     if not written_as:
         return resource.singular
@@ -134,9 +134,7 @@ def _kind_of(target: "Doomed") -> str:
     return printed_kind(written_as)
 
 
-def _find_targets(
-    client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool
-) -> "list[Doomed]":
+def _find_targets(client: BlockingClient, words: tuple[str, ...], where: str, selector: str, everything: bool) -> list[Doomed]:
     from veil.errors import ConfigInvalid
 
     targets = []
@@ -153,7 +151,7 @@ def _find_targets(
     return targets
 
 
-def _await_gone(client: "BlockingClient", target: "Doomed", uid: str, deadline: float) -> None:
+def _await_gone(client: BlockingClient, target: Doomed, uid: str, deadline: float) -> None:
     """Waits until the object with ``uid`` is gone, and a workload's instances too.
 
     It ignores a new object with the same name: a deleted pod always gets one.

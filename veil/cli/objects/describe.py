@@ -59,7 +59,7 @@ def _with_names(connection: NodeConnection, lines: Iterable[str]) -> Iterator[st
         yield line if is_users else connection.named(line)
 
 
-def _description_lines(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
+def _description_lines(client: BlockingClient, resource: Resource, obj: dict[str, Any]) -> Iterator[str]:
     metadata = metadata_of(obj)
     status = obj.get("status") or {}
     yield from _head(obj)
@@ -115,7 +115,7 @@ def _section(title: str, value: dict[str, Any]) -> Iterator[str]:
         yield "  " + (key + colon + style(rest) if colon else line)
 
 
-def _instances(client: "BlockingClient", metadata: ObjectMeta) -> Iterator[str]:
+def _instances(client: BlockingClient, metadata: ObjectMeta) -> Iterator[str]:
     from veil.client.kinds import INSTANCES
 
     labels = f"veil.dev/workload={metadata['name']}"
@@ -143,7 +143,7 @@ def _instances(client: "BlockingClient", metadata: ObjectMeta) -> Iterator[str]:
         yield from columns(header, rows, indent="  ")
 
 
-def _events(client: "BlockingClient", namespace: str, *, labels: str = "", fields: str = "") -> Iterator[str]:
+def _events(client: BlockingClient, namespace: str, *, labels: str = "", fields: str = "") -> Iterator[str]:
     """Yields the events, the newest last."""
     from veil.client.kinds import EVENTS
     from veil.errors import Forbidden

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class _Change(NamedTuple):
-    obj: "Obj"
+    obj: Obj
     is_new: bool
     lines: list[str]
 
@@ -59,7 +59,7 @@ def diff(
     new_namespaces = {manifest.obj["metadata"]["name"] for manifest in objects if manifest.obj["kind"] == "Namespace"}
     changes: list[_Change] = []
 
-    def compare(client: "BlockingClient", manifest: "GivenObject") -> _Change:
+    def compare(client: BlockingClient, manifest: GivenObject) -> _Change:
         obj = manifest.obj
         resource = of_object(manifest.obj)
         metadata = metadata_of(manifest.obj)
@@ -98,7 +98,7 @@ def diff(
         raise click.exceptions.Exit(DIFFERENT)
 
 
-def _require_whole(live: "Obj | None") -> None:
+def _require_whole(live: Obj | None) -> None:
     """Raises Forbidden if the node can read only a part of the object."""
     from veil.errors import Forbidden
     from veil.model.manifest.withheld import withheld_from

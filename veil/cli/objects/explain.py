@@ -52,7 +52,7 @@ def _kind_called(word: str) -> str:
     return next(others, None) or find(word).kind
 
 
-def _in_first_form(forms: Sequence["DescribedForm"], word: str, fields: Sequence[str]) -> tuple["DescribedForm", "Schema", str]:
+def _in_first_form(forms: Sequence[DescribedForm], word: str, fields: Sequence[str]) -> tuple[DescribedForm, Schema, str]:
     """Returns the first form that has the field, with its schema and fate. Raises the ConfigInvalid of the first form."""
     errors = []
     for form in forms:
@@ -63,7 +63,7 @@ def _in_first_form(forms: Sequence["DescribedForm"], word: str, fields: Sequence
     raise errors[0]
 
 
-def _field_in(form: "DescribedForm", word: str, fields: Sequence[str]) -> tuple["Schema", str]:
+def _field_in(form: DescribedForm, word: str, fields: Sequence[str]) -> tuple[Schema, str]:
     """Returns a field's schema, and its fate if Veil does not honour it. Raises ConfigInvalid."""
     from veil.cli.objects.described_kinds import fields_of
     from veil.model.manifest.fates.describing import unhonoured_below
@@ -90,7 +90,7 @@ def _print_unhonoured(fates: dict[str, str]) -> None:
         click.echo(f"  {click.style(name, bold=True)}\n{_wrapped(fate, '    ')}\n")
 
 
-def _print_fields(part: "Schema", path: str, indent: str, recursive: bool) -> None:
+def _print_fields(part: Schema, path: str, indent: str, recursive: bool) -> None:
     from veil.cli.objects.described_kinds import fields_of, required_in, type_name, value_sentences
 
     for name, field_schema in fields_of(part).items():

@@ -87,7 +87,7 @@ def fits(
     raise click.exceptions.Exit(_EXIT_CODES[report["answer"]])
 
 
-def _ask(client: "BlockingClient", objects: "list[Obj]", timeout_s: float) -> "Obj":
+def _ask(client: BlockingClient, objects: list[Obj], timeout_s: float) -> Obj:
     """Returns the item about the one workload in ``objects``."""
     from veil.errors import NotFound
 
@@ -100,7 +100,7 @@ def _ask(client: "BlockingClient", objects: "list[Obj]", timeout_s: float) -> "O
     return item
 
 
-def _lines(item: "Obj") -> Iterator[str]:
+def _lines(item: Obj) -> Iterator[str]:
     word, colour = _WORDS[item["answer"]]
     reason = f" ({item['reason']})" if item["reason"] else ""
     message = printable(f"{item['message']}{reason}")
@@ -108,7 +108,7 @@ def _lines(item: "Obj") -> Iterator[str]:
     yield from (f"  {printable(note)}" for note in item["notes"])
 
 
-def _ending(report: "Obj") -> Iterator[str]:
+def _ending(report: Obj) -> Iterator[str]:
     if report["skipped"]:
         names = ", ".join(f"{obj['kind'].lower()}/{obj['name']}" for obj in report["skipped"])
         yield f"Skipped, because only workloads need places: {names}."

@@ -106,7 +106,7 @@ class ObjectQuery(NamedTuple):
     fields: str
     sort_by: str
 
-    def listed(self, client: "BlockingClient", resource: "Resource", *, table: bool = False) -> dict[str, Any]:
+    def listed(self, client: BlockingClient, resource: Resource, *, table: bool = False) -> dict[str, Any]:
         return client.list(resource, self.namespace, labels=self.labels, fields=self.fields, table=table)
 
     def sorted(self, items: list[Any], of: Callable[[Any], dict[str, Any]]) -> list[Any]:
@@ -129,7 +129,7 @@ def _by_name(name: str) -> str:
     return f"metadata.name={name}" if name else ""
 
 
-def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", query: ObjectQuery, output: str) -> None:
+def _objects(client: BlockingClient, wanted: list[tuple[Resource, str]], query: ObjectQuery, output: str) -> None:
     results: list[tuple[Any, Any]] = []
     for resource, name in wanted:
         if name:
@@ -148,7 +148,7 @@ def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", que
         click.echo(_dumped(list_object, output), nl=not output.startswith(JSONPATH))
 
 
-def _formatted(resource: "Resource", obj: dict[str, Any], output: str) -> str:
+def _formatted(resource: Resource, obj: dict[str, Any], output: str) -> str:
     if output == "name":
         return f"{resource.singular}/{obj['metadata']['name']}"
     return _dumped(without_notes(obj), output)
@@ -162,8 +162,8 @@ def _dumped(value: Any, output: str) -> str:
 
 def _tables(
     connection: NodeConnection,
-    client: "BlockingClient",
-    wanted: "list[tuple[Resource, str]]",
+    client: BlockingClient,
+    wanted: list[tuple[Resource, str]],
     query: ObjectQuery,
     wide: bool,
     all_namespaces: bool,
@@ -203,8 +203,8 @@ def _tables(
 
 def _follow(
     connection: NodeConnection,
-    client: "BlockingClient",
-    wanted: "tuple[Resource, str]",
+    client: BlockingClient,
+    wanted: tuple[Resource, str],
     query: ObjectQuery,
     since: str,
     wide: bool,

@@ -24,7 +24,7 @@ SOLE_MAX_BYTES = 16 << 10
 """A larger file is checked before it is sent. It may be a long list, which would be read twice."""
 
 
-def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool = True) -> "list[GivenObject]":
+def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool = True) -> list[GivenObject]:
     """Returns the valid objects of all manifests, namespaces first. Without ``rules`` only their schemas judge them.
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
@@ -33,7 +33,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
 
 
 @contextmanager
-def manifests_to_send(paths: Sequence[str], *, recursive: bool) -> "Iterator[list[GivenObject]]":
+def manifests_to_send(paths: Sequence[str], *, recursive: bool) -> Iterator[list[GivenObject]]:
     """Yields what :func:`load_manifests` returns, for a block that sends each object to a node.
 
     The node checks a single object against its schema, and nothing can be stored half. So this process loads the validator only
@@ -52,7 +52,7 @@ def manifests_to_send(paths: Sequence[str], *, recursive: bool) -> "Iterator[lis
         raise
 
 
-def _sole_object(name: str, text: bytes) -> "GivenObject | None":
+def _sole_object(name: str, text: bytes) -> GivenObject | None:
     """Returns the file's object, if it has only one that is sent without a warning."""
     from veil.model.manifest.dialects import read_otherwise
     from veil.model.manifest.parse import GIVEN_FILE
@@ -66,7 +66,7 @@ def _sole_object(name: str, text: bytes) -> "GivenObject | None":
     return sole
 
 
-def _checked(texts: Iterable[tuple[str, bytes]], *, rules: bool = True) -> "list[GivenObject]":
+def _checked(texts: Iterable[tuple[str, bytes]], *, rules: bool = True) -> list[GivenObject]:
     from veil.model.manifest.dialects import read_otherwise
     from veil.model.manifest.parse import GIVEN_FILE
     from veil.model.manifest.schemas import APPLIED_KINDS
@@ -88,7 +88,7 @@ def _checked(texts: Iterable[tuple[str, bytes]], *, rules: bool = True) -> "list
     return sorted(objects, key=lambda manifest: APPLIED_KINDS.index(manifest.obj["kind"]))
 
 
-def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
+def in_namespace(obj: Obj, connection: NodeConnection, given: str) -> Obj:
     """Returns ``obj`` with its namespace: its own, ``given``, or the context's.
 
     Raises ConfigInvalid when the first two differ.
@@ -106,7 +106,7 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
     return {**obj, "metadata": {**obj["metadata"], "namespace": own_namespace or connection.namespace(given)}}
 
 
-def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
+def with_effect(objects: list[GivenObject], connection: NodeConnection | None, namespace: str) -> list[GivenObject]:
     """Returns the objects without roles for ServiceAccounts and budgets that the node would refuse, and warns of each.
 
     Roles that the node at ``connection`` stores are kept: the stored one may still count for a person.
@@ -127,7 +127,7 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
     return effective
 
 
-def _why_no_budget(obj: "Obj", connection: NodeConnection, namespace: str) -> str:
+def _why_no_budget(obj: Obj, connection: NodeConnection, namespace: str) -> str:
     """Returns why the node would refuse this PodDisruptionBudget; empty if it would not, and for other kinds.
 
     Release 0.8.0 left all budgets out, so its nodes and the roles of its users know none.
@@ -149,7 +149,7 @@ def _why_no_budget(obj: "Obj", connection: NodeConnection, namespace: str) -> st
     return ""
 
 
-def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
+def to_apply(objects: list[GivenObject], connection: NodeConnection | None, namespace: str) -> list[GivenObject]:
     """Returns the objects that the marks of Helm, Argo CD and Flux let through, and warns. Raises ManifestInvalid."""
     from veil.model.manifest.fates.marks import Effect, mark_with
     from veil.model.manifest.fates.verdicts import rulings
@@ -172,7 +172,7 @@ def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, na
     return applicable
 
 
-def _is_stored(obj: "Obj", connection: NodeConnection, namespace: str) -> bool:
+def _is_stored(obj: Obj, connection: NodeConnection, namespace: str) -> bool:
     """True if the node has the object. False for a user who may not read it, such as an editor who applies a chart with roles."""
     from veil.client.kinds import of_object
 
@@ -183,7 +183,7 @@ def _is_stored(obj: "Obj", connection: NodeConnection, namespace: str) -> bool:
 
 
 @contextmanager
-def at_its_line(given: "GivenObject") -> Iterator[None]:
+def at_its_line(given: GivenObject) -> Iterator[None]:
     """Adds the file and line of ``given`` to the errors with which a node refuses it."""
     try:
         yield
@@ -270,7 +270,7 @@ def given_objects(
     *,
     recursive: bool,
     rules: bool = True,
-) -> "list[GivenObject]":
+) -> list[GivenObject]:
     """Returns the valid objects, namespaces first. Raises what :func:`load_manifests` raises."""
     if kustomize is None:
         if not files:
@@ -298,7 +298,7 @@ def given_objects(
     )
 
 
-def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict[str, Obj]":
+def _stored_contents(connection: NodeConnection | None, namespace: str) -> dict[str, Obj]:
     from veil.features.gitops.sync.cluster import CONTENT_KINDS, resource_of, stored_specs
 
     if connection is None:
@@ -307,7 +307,7 @@ def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict
         return stored_specs({kind: client.list(resource_of(kind), namespace)["items"] for kind in CONTENT_KINDS})
 
 
-def _with_stored_draws(objects: "list[GivenObject]", connection: NodeConnection, namespace: str) -> "list[GivenObject]":
+def _with_stored_draws(objects: list[GivenObject], connection: NodeConnection, namespace: str) -> list[GivenObject]:
     """Returns the objects with the random passwords that are in use."""
     from veil.client.kinds import of_object
     from veil.features.gitops.build.random_values import with_stored_draws

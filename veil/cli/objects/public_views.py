@@ -21,7 +21,7 @@ _HEADINGS = {"chain": "on the chain, for ever", "members": "for all members"}
 
 
 def print_public(
-    connection: NodeConnection, given: "list[GivenObject]", namespace: str, *, manager: str, force: bool, output: str | None
+    connection: NodeConnection, given: list[GivenObject], namespace: str, *, manager: str, force: bool, output: str | None
 ) -> None:
     """Prints what other organisations could read of each object, and changes nothing.
 
@@ -33,7 +33,7 @@ def print_public(
     items: list[Obj] = []
     names: dict[str, str] = {}
 
-    def ask(client: "BlockingClient", manifest: "GivenObject") -> "list[Obj]":
+    def ask(client: BlockingClient, manifest: GivenObject) -> list[Obj]:
         obj = manifest.obj
         metadata = manifest.obj["metadata"]
         call = requests.apply(of_object(obj), obj, manager=manager, force=force, dry_run=True, written_as=manifest.written_as)
@@ -59,11 +59,11 @@ def print_public(
         click.echo("\n\n".join("\n".join(_lines(item)) for item in items))
 
 
-def _is_namespace(manifest: "GivenObject") -> bool:
+def _is_namespace(manifest: GivenObject) -> bool:
     return bool(manifest.obj["kind"] == "Namespace")
 
 
-def _lines(item: "Obj") -> Iterator[str]:
+def _lines(item: Obj) -> Iterator[str]:
     yield f"{item['kind'].lower()}/{item['name']}" + (f" ({item['note']})" if "note" in item else "")
     for part, heading in _HEADINGS.items():
         if item[part]:

@@ -64,7 +64,7 @@ def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout:
             click.echo(f"{resource.singular}/{name} {'deleted' if kind == 'delete' else 'condition met'}")
 
 
-def _await_deletion(client: "BlockingClient", resource: "Resource", where: str, name: str, left_s: float) -> None:
+def _await_deletion(client: BlockingClient, resource: Resource, where: str, name: str, left_s: float) -> None:
     from veil.errors import DeadlineExceeded
 
     listing = client.list(resource, where, fields=f"metadata.name={name}")
@@ -80,7 +80,7 @@ def _await_deletion(client: "BlockingClient", resource: "Resource", where: str, 
 
 
 def _await_value(
-    client: "BlockingClient", resource: "Resource", where: str, name: str, wanted: tuple[str, str | None], left_s: float
+    client: BlockingClient, resource: Resource, where: str, name: str, wanted: tuple[str, str | None], left_s: float
 ) -> None:
     """Waits until a field is there, or has this value."""
     from veil.errors import DeadlineExceeded
@@ -117,7 +117,7 @@ def _has(obj: dict[str, Any], template: str, value: str | None) -> bool:
 
 
 def _await_condition(
-    client: "BlockingClient", resource: "Resource", where: str, name: str, wanted: tuple[str, str], left_s: float
+    client: BlockingClient, resource: Resource, where: str, name: str, wanted: tuple[str, str], left_s: float
 ) -> None:
     from veil.errors import DeadlineExceeded
     from veil.model.rollout.status import WITHHELD

@@ -46,7 +46,7 @@ class _Keystore(click.ParamType["Path | str"]):
 
     name = "keystore"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Path | str":
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path | str:
         return value if str(value).startswith(("http://", "https://")) else PATH.convert(value, param, ctx)
 
 
@@ -125,7 +125,7 @@ allow_unused_option = click.option(
 )
 
 
-async def check_used(endpoints: "Endpoints", *accounts: "Address") -> None:
+async def check_used(endpoints: Endpoints, *accounts: Address) -> None:
     """Checks accounts that get a role, a vote or ether, unless the command has ``--allow-unused``. Raises ConfigInvalid."""
     from veil.cluster.chain.governance import unused
 
@@ -143,7 +143,7 @@ def output_option(function: F) -> F:
 execute_option = click.option("--execute", is_flag=True, help="carry out the scheduled change, after the timelock's delay")
 
 
-def change_fields(operation: "Operation | None", executed: bool) -> dict[str, str]:
+def change_fields(operation: Operation | None, executed: bool) -> dict[str, str]:
     """Returns the state of a change that may have to go through a timelock: Done, or Scheduled with its details."""
     if operation is None or executed:
         return {"state": "Done"}
@@ -171,7 +171,7 @@ def print_fields(fields: dict[str, Any]) -> None:
             click.echo(f"{'' if index else name + ':':<{width}}{with_names(str(line), names)}")
 
 
-def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> "Signer":
+def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> Signer:
     """Returns the signer: the one that is named, else the raw key in the environment, else ``default``.
 
     Raises ConfigInvalid, Forbidden.
@@ -193,7 +193,7 @@ def _ask_passphrase(question: str) -> str:
 
 
 @asynccontextmanager
-async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterator[RegistryChain]":
+async def registry(directory: Path, keystore: Path | str | None) -> AsyncIterator[RegistryChain]:
     """Opens the registry of the node in ``directory``. Raises ConfigInvalid, ChainUnavailable.
 
     With ``--print-call`` the first write is printed instead of sent, and ends the command. Reading needs no key.
@@ -231,7 +231,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
 
 @asynccontextmanager
-async def _voting(chain: "RegistryChain", directory: Path) -> AsyncIterator[None]:
+async def _voting(chain: RegistryChain, directory: Path) -> AsyncIterator[None]:
     """Turns calls that need the council into votes. A vote that lacks a majority is printed, and ends the command."""
     from veil.cluster.chain.organisations.voting import VotesMissing, vote_instead
 
@@ -243,7 +243,7 @@ async def _voting(chain: "RegistryChain", directory: Path) -> AsyncIterator[None
         raise click.exceptions.Exit(0) from None
 
 
-async def _print_missing(chain: "RegistryChain", tally: "CallVotes", directory: Path) -> None:
+async def _print_missing(chain: RegistryChain, tally: CallVotes, directory: Path) -> None:
     from veil.cluster.chain.events.history import read_registry
     from veil.node.founding.votes import vote_reader
 
@@ -260,7 +260,7 @@ async def _print_missing(chain: "RegistryChain", tally: "CallVotes", directory: 
     click.echo(f"nothing has changed yet: other organisations {how} within 7 days", err=True)
 
 
-def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]", words: "VoteWords") -> dict[str, Any]:
+def tally_fields(tally: CallVotes, organisations: Sequence[OrganisationRow], words: VoteWords) -> dict[str, Any]:
     """Returns a call that waits for votes, with organisations by their names."""
     from veil.cluster.chain.governance.call_text import described
     from veil.cluster.chain.organisations.council import vote_id
@@ -272,14 +272,14 @@ def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]",
     return {"id": vote_id(tally.call), "to": tally.call.to, "call": call, "votes": votes, "needed": tally.needed, **words.fields}
 
 
-def _has_key(settings: "NodeSettings") -> bool:
+def _has_key(settings: NodeSettings) -> bool:
     from veil.cluster.chain.transactions.keystore import RAW_KEY
 
     return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or (settings.directory / "operator.key").exists()
 
 
 @asynccontextmanager
-async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
+async def _unsigned(settings: NodeSettings) -> AsyncIterator[RegistryChain]:
     from veil.base.types import Address
     from veil.cluster.chain.governance.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
     from veil.errors import ConfigInvalid
@@ -310,7 +310,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
 
 
 @asynccontextmanager
-async def registry_read(directory: Path, keystore: Path | str | None) -> "AsyncIterator[tuple[RegistryChain, Projection]]":
+async def registry_read(directory: Path, keystore: Path | str | None) -> AsyncIterator[tuple[RegistryChain, Projection]]:
     """Opens the registry as :func:`registry` does, and reads all its events into a projection."""
     from veil.client.command_line.output import progress
     from veil.cluster.chain.events.history import read_registry

@@ -81,7 +81,7 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
         raise click.exceptions.Exit(EXIT_CODES.get(answer["verdict"], Untrusted.exit_code))
 
 
-def _placement(client: "BlockingClient", target: str, namespace: str) -> tuple[str, dict[str, str]]:
+def _placement(client: BlockingClient, target: str, namespace: str) -> tuple[str, dict[str, str]]:
     """Returns the name of the placement that ``target`` means, and the query that goes with it.
 
     A node lists only the leaves that it keeps; the query has it fetch another. Raises NotFound, ConfigInvalid.

@@ -159,7 +159,7 @@ def ceremony(
         raise
 
 
-def _check_joint(plan: "KeyPlan", dealers: int, timeout: str) -> float:
+def _check_joint(plan: KeyPlan, dealers: int, timeout: str) -> float:
     """Returns the time-out in seconds. Raises ConfigInvalid for options that a joint ceremony does not support."""
     if not DEALERS_MIN <= dealers <= DEALERS_MAX:
         raise ConfigInvalid(
@@ -194,7 +194,7 @@ def _give_up(directory: Path, output: str) -> None:
         click.echo("this node has no unfinished ceremony" if epoch is None else f"ceremony for epoch {epoch} given up")
 
 
-def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None, mode: str | None) -> "KeyPlan":
+def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None, mode: str | None) -> KeyPlan:
     from veil.model.manifest.bundled import look_up_plan
     from veil.secrecy.ceremony.keyplan import KeyPlan, read_plan
 
@@ -210,8 +210,8 @@ def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None,
 
 
 async def _ceremony(
-    plan: "KeyPlan", committee_file: Path, number: int | None, out: Path | None, directory: Path
-) -> "tuple[Dealt, Path]":
+    plan: KeyPlan, committee_file: Path, number: int | None, out: Path | None, directory: Path
+) -> tuple[Dealt, Path]:
     from veil.cli.dev_cluster.steps import Steps
     from veil.model.wire.policy import least_version_in
     from veil.secrecy.ceremony.committee import read_committee
@@ -234,7 +234,7 @@ async def _ceremony(
     return dealt, out_directory
 
 
-def _show_dealt(dealt: "Dealt", out_directory: Path, output: str) -> None:
+def _show_dealt(dealt: Dealt, out_directory: Path, output: str) -> None:
     from veil.base.identity import peer_id_text
     from veil.base.types import Epoch
     from veil.secrecy.ceremony.committee import how_to_get_keys, lacking_keys

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 @output_option
 @keystore_option
 @directory_option
-def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) -> None:
+def deploy_channel(output: str, keystore: Path | str | None, directory: Path) -> None:
     """Deploy the contract of a state channel. Any account may do this. Nodes use it once the policy names it.
 
     With a channel, a change of a workload counts once a majority of its namespace's home nodes has signed it. One transaction
@@ -46,12 +46,12 @@ def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) 
     )
 
 
-async def _deploy(keystore: "Path | str | None", directory: Path) -> "Address":
+async def _deploy(keystore: Path | str | None, directory: Path) -> Address:
     async with registry(directory, keystore) as chain:
         return await _deploy_beside(chain)
 
 
-async def standby_contract(chain: "RegistryChain", policy: "ClusterPolicy") -> "Address":
+async def standby_contract(chain: RegistryChain, policy: ClusterPolicy) -> Address:
     """Returns the contract of a standby channel: that of ``policy``, else the one that others vote for, else a new one."""
     from eth_abi.abi import decode
     from eth_abi.exceptions import DecodingError
@@ -76,7 +76,7 @@ async def standby_contract(chain: "RegistryChain", policy: "ClusterPolicy") -> "
     return await _deploy_beside(chain)
 
 
-async def _deploy_beside(chain: "RegistryChain") -> "Address":
+async def _deploy_beside(chain: RegistryChain) -> Address:
     from veil.cluster.chain.governance.deploy import deploy_contract
     from veil.cluster.channel.contract import channel_creation
     from veil.errors import ChainUnavailable, ConfigInvalid, Refused

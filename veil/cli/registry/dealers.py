@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from veil.model.wire.nodes import KeyEpoch
 
 
-def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
+def check_all_read_joint(directory: Path, members: Mapping[PeerId, NodeRow], *, otherwise: str = "") -> None:
     """Raises Conflict, with the names, while a member is too old or the node in ``directory`` has not heard its version.
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
@@ -26,7 +26,7 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
     sealed_marks.check_all_run(compatibility.JOINT_EPOCHS, "an epoch of several dealers", directory, members, otherwise=otherwise)
 
 
-def too_old_for_twins(directory: Path, projection: "Projection") -> list[str]:
+def too_old_for_twins(directory: Path, projection: Projection) -> list[str]:
     """Names the members that cannot read an epoch of twins, or whose version is unknown. Raises NodeUnavailable.
 
     The list is empty once the least version has twins. Otherwise a cheat could report an old version to force a ceremony with
@@ -39,7 +39,7 @@ def too_old_for_twins(directory: Path, projection: "Projection") -> list[str]:
     return sealed_marks.too_old(projection.members(), nodes_known_to(directory), compatibility.TWIN_EPOCHS.since)
 
 
-def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *, otherwise: str = "") -> None:
+def check_usable(epoch: KeyEpoch, projection: Projection, directory: Path, *, otherwise: str = "") -> None:
     """Raises Untrusted or Conflict for an epoch that some member would refuse; NodeUnavailable.
 
     The hint ends with ``otherwise``. It never offers the weaker keys that older nodes could use.
@@ -58,7 +58,7 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
         sealed_marks.check_committee_has_circuits(directory, projection.members(), epoch.committee, otherwise=otherwise)
 
 
-def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) -> None:
+def check_independent(epoch: KeyEpoch, members: Mapping[PeerId, NodeRow]) -> None:
     """Raises Untrusted unless the dealers that ``epoch`` names are ``members`` of different organisations."""
     from veil.base.identity import peer_id_text
     from veil.errors import Untrusted
@@ -76,7 +76,7 @@ def check_independent(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) ->
         raise Untrusted(f"these dealers of epoch {epoch.epoch} share an organisation: {', '.join(related)}", hint=hint)
 
 
-def doubted_trust(epoch: "KeyEpoch", members: Mapping[PeerId, "NodeRow"]) -> str:
+def doubted_trust(epoch: KeyEpoch, members: Mapping[PeerId, NodeRow]) -> str:
     """Returns why one party may have made a published epoch that names dealers; empty if the registry gives no reason.
 
     The contract accepts any epoch from the administrator of keys. A doubt is no error, because an honest dealer can leave.

@@ -49,12 +49,12 @@ def dispute() -> None:
 @directory_option
 def open_(
     placement: str,
-    note: "Digest | None",
-    accused: "PeerId",
+    note: Digest | None,
+    accused: PeerId,
     evidence: bytes,
     bond: int | None,
     output: str,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> None:
     """Accuse a node over a placement, an append to the placement log, or a note.
@@ -81,11 +81,11 @@ def open_(
 
 async def _open(
     placement: str,
-    note: "Digest | None",
-    accused: "PeerId",
+    note: Digest | None,
+    accused: PeerId,
     evidence: bytes,
     bond_wei: int | None,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> dict[str, Any]:
     from veil.cluster.mesh.blobs import BlobStore
@@ -102,7 +102,7 @@ async def _open(
         return await _fields(chain, await chain.dispute_placement(shard, sequence, leaf, proof, **accusation))
 
 
-def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tuple[Shard, int]":
+def _append(placement: str, accused: PeerId, projection: Projection) -> tuple[Shard, int]:
     """Returns the shard and the sequence.
 
     Raises NotFound, and ConfigInvalid where ``accused`` is no node of the append's sender.
@@ -125,7 +125,7 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
     return Shard(shard), sequence
 
 
-def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
+def _leaf(placement: str, projection: Projection, blobs: Any) -> Any:
     """Returns the shard, the sequence, the leaf and its proof. Raises NotFound."""
     from veil.base.types import Digest, Shard
     from veil.errors import NotFound
@@ -182,7 +182,7 @@ def list_(every: bool, output: str, directory: Path) -> None:
 @click.argument("which", metavar="DISPUTE", type=DIGEST)
 @output_option
 @directory_option
-def show(which: "Digest", output: str, directory: Path) -> None:
+def show(which: Digest, output: str, directory: Path) -> None:
     """Show one dispute: the accuser, the accused, the bond, the deadline and the digests of the evidence."""
 
     async def read() -> dict[str, Any]:
@@ -198,7 +198,7 @@ def show(which: "Digest", output: str, directory: Path) -> None:
 @output_option
 @keystore_option
 @directory_option
-def add_evidence(which: "Digest", file: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def add_evidence(which: Digest, file: bytes, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Add FILE to the evidence of an open DISPUTE. Any account may do this, without a bond. The deadline stays.
 
     The registry stores the digest of the file. The node in --dir keeps the file for the arbiter.
@@ -224,12 +224,12 @@ def add_evidence(which: "Digest", file: bytes, output: str, keystore: "Path | st
 @keystore_option
 @directory_option
 def resolve(
-    which: "Digest",
+    which: Digest,
     upheld: bool | None,
     slash: int | None,
     reason: bytes,
     output: str,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> None:
     """Decide DISPUTE. Only an arbiter may do this, and the decision is final."""
@@ -254,7 +254,7 @@ def resolve(
 @output_option
 @keystore_option
 @directory_option
-def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def lapse(which: Digest, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Close a DISPUTE that no arbiter decided in time. Any account may do this. The accuser gets the bond back."""
 
     async def act() -> dict[str, Any]:
@@ -265,7 +265,7 @@ def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory
     _show(asyncio.run(act()), output)
 
 
-async def _fields(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
+async def _fields(chain: RegistryChain, dispute_id: Digest) -> dict[str, Any]:
     """Returns what the registry has of a dispute. Raises NotFound."""
     from veil.base.identity import peer_id_text
     from veil.cluster.chain.records import DisputeStatus
@@ -285,7 +285,7 @@ async def _fields(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any
     }
 
 
-async def _with_evidence(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
+async def _with_evidence(chain: RegistryChain, dispute_id: Digest) -> dict[str, Any]:
     from veil.cluster.chain.governance.disputes import read_evidence
 
     fields = await _fields(chain, dispute_id)

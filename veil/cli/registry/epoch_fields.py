@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from veil.model.wire.nodes import KeyEpoch
 
 
-def epoch_fields(epoch: "KeyEpoch") -> dict[str, Any]:
+def epoch_fields(epoch: KeyEpoch) -> dict[str, Any]:
     from veil.base.identity import peer_id_text
     from veil.base.types import PeerId
     from veil.model.wire.dealers import origin_fields

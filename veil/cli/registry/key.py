@@ -221,7 +221,7 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
     asyncio.run(act())
 
 
-def _check_successor(epoch: "KeyEpoch | None", projection: "Projection", directory: Path) -> None:
+def _check_successor(epoch: KeyEpoch | None, projection: Projection, directory: Path) -> None:
     """Raises Conflict if the node in ``directory`` has not accepted the next epoch, or if a member is too old for it.
 
     Such a member may have joined since the epoch was published. ``epoch`` is None if the node has not fetched it.
@@ -337,7 +337,7 @@ def show(epoch: int | None, output: str, directory: Path) -> None:
             warn_of_open_marks(fields)
 
 
-def _active_epoch(projection: "Projection") -> int:
+def _active_epoch(projection: Projection) -> int:
     """Returns the number of the active epoch. Raises NotFound."""
     from veil.errors import NotFound
 
@@ -346,7 +346,7 @@ def _active_epoch(projection: "Projection") -> int:
     return row.epoch
 
 
-def _guarantee_fields(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> dict[str, int]:
+def _guarantee_fields(epoch: KeyEpoch, projection: Projection, directory: Path) -> dict[str, int]:
     """Returns how many organisations can decrypt in ``epoch``, and how many decisions it allows and has left.
 
     It leaves the decisions out while the node lacks the epoch's encoding, which it fetches only for an accepted epoch.
@@ -384,7 +384,7 @@ def public(file: Path, directory: Path) -> None:
     The node in --dir must have fetched the epochs. Every node writes the same file.
     """
 
-    async def read() -> "dict[int, bytes]":
+    async def read() -> dict[int, bytes]:
         from veil.base.types import Digest
         from veil.cluster.mesh.blobs import BlobStore
         from veil.errors import NotFound
@@ -414,7 +414,7 @@ def public(file: Path, directory: Path) -> None:
         click.echo(f"epoch {epoch}: SHA-256 {hashlib.sha256(content).hexdigest()}")
 
 
-def _state_fields(epoch_state: "EpochState") -> dict[str, Any]:
+def _state_fields(epoch_state: EpochState) -> dict[str, Any]:
     return {
         "epoch": epoch_state.epoch,
         "state": epoch_state.state,

@@ -22,7 +22,7 @@ def check_accept_with(accept_with: Path | str | None, *, is_scheduled: bool = Fa
         raise ConfigInvalid("--accept-with needs an offer that is sent now", hint="accept it with a second command")
 
 
-async def announce(chain: "RegistryChain", account: "Address", accepting: str) -> None:
+async def announce(chain: RegistryChain, account: Address, accepting: str) -> None:
     """Tells the signers of a printed call that it may be only an offer, which the command ``accepting`` completes."""
     from veil.cluster.chain.governance.unsigned import sender_of
 

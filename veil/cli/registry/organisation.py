@@ -89,7 +89,7 @@ def votes(approve: str | None, withdraw: str | None, output: str, keystore: Path
         click.echo("no call waits for votes")
 
 
-async def _council(chain: "RegistryChain") -> "Council":
+async def _council(chain: RegistryChain) -> Council:
     from veil.cluster.chain.organisations.council import council_of
 
     if (council := await council_of(chain)) is None:
@@ -97,7 +97,7 @@ async def _council(chain: "RegistryChain") -> "Council":
     return council
 
 
-async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> "list[tuple[dict[str, Any], VoteWords]]":
+async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> list[tuple[dict[str, Any], VoteWords]]:
     from veil.cluster.chain.organisations.council import vote_id
     from veil.node.founding.votes import vote_reader
 
@@ -209,7 +209,7 @@ def rename(which: str, name: str, output: str, keystore: Path | str | None, dire
 @keystore_option
 @directory_option
 def set_key(
-    which: str, account: "Address", timelock: bool, execute: bool, output: str, keystore: Path | str | None, directory: Path
+    which: str, account: Address, timelock: bool, execute: bool, output: str, keystore: Path | str | None, directory: Path
 ) -> None:
     """Make ACCOUNT the key of ORGANISATION. The present key offers it, and ACCOUNT accepts with the same command.
 
@@ -265,7 +265,7 @@ def set_seat(which: str, node: str, output: str, keystore: Path | str | None, di
 @asynccontextmanager
 async def _changing(
     which: str, keystore: Path | str | None, directory: Path
-) -> "AsyncIterator[tuple[RegistryChain, list[NodeRow], OrganisationRow]]":
+) -> AsyncIterator[tuple[RegistryChain, list[NodeRow], OrganisationRow]]:
     """Opens the registry, and finds the organisation with its nodes. First it makes sure that the registry stores its record."""
     async with registry_read(directory, keystore) as (chain, projection):
         row = next(
@@ -278,11 +278,11 @@ async def _changing(
         yield chain, nodes, row
 
 
-def _nodes(projection: "Projection", row: "OrganisationRow") -> "list[NodeRow]":
+def _nodes(projection: Projection, row: OrganisationRow) -> list[NodeRow]:
     return [node for node in projection.members().values() if node.organisation == row.id]
 
 
-def _fields(projection: "Projection", row: "OrganisationRow") -> dict[str, Any]:
+def _fields(projection: Projection, row: OrganisationRow) -> dict[str, Any]:
     nodes = _nodes(projection, row)
     return {
         "name": row.name,

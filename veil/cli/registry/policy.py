@@ -84,7 +84,7 @@ policy.add_command(signers)
 def get(connection: NodeConnection, output: str, directory: Path | None) -> None:
     """Show the policy that all nodes apply. With --dir it is read from the chain, otherwise from the kubeconfig's node."""
 
-    async def read(directory: Path) -> "ClusterPolicy":
+    async def read(directory: Path) -> ClusterPolicy:
         async with registry_read(directory, None) as (_, projection):
             warn_of_announced(projection)
             return _policy_of(projection)
@@ -177,7 +177,7 @@ def set_(output: str, keystore: Path | None, directory: Path, force: bool, **giv
     _show(asyncio.run(_set(changes, keystore, directory)), output)
 
 
-async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) -> "ClusterPolicy":
+async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) -> ClusterPolicy:
     from veil.base.types import Address
     from veil.cluster.channel.contract import check_channel
     from veil.errors import ConfigInvalid
@@ -207,7 +207,7 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     return new_policy
 
 
-def _check_sealing(old_policy: "ClusterPolicy", new_policy: "ClusterPolicy", *, asked: bool | None) -> None:
+def _check_sealing(old_policy: ClusterPolicy, new_policy: ClusterPolicy, *, asked: bool | None) -> None:
     """Raises ConfigInvalid, or warns, if the least version keeps new Workloads from being sealed."""
     from veil.errors import ConfigInvalid
     from veil.model.wire.compatibility import SEALED_BY_DEFAULT
@@ -227,7 +227,7 @@ def _check_sealing(old_policy: "ClusterPolicy", new_policy: "ClusterPolicy", *, 
 @keystore_option
 @directory_option
 def allow_image(
-    images: tuple[bytes, ...], remove: bool, every: bool, output: str, keystore: "Path | str | None", directory: Path
+    images: tuple[bytes, ...], remove: bool, every: bool, output: str, keystore: Path | str | None, directory: Path
 ) -> None:
     """Add IMAGES (NAME@sha256:… or sha256:…) to the list of allowed images. Once there is a list, only its images may run.
 
@@ -260,7 +260,7 @@ def allow_image(
 @output_option
 @keystore_option
 @directory_option
-def stake_terms(output: str, keystore: "Path | str | None", directory: Path, force: bool, **given: int | None) -> None:
+def stake_terms(output: str, keystore: Path | str | None, directory: Path, force: bool, **given: int | None) -> None:
     """Show or change the terms of stakes and disputes. A node that is already leaving keeps its date.
 
     If there are stakes, a new bond and new periods apply only after an operator who disagrees could leave. Both periods and
@@ -274,7 +274,7 @@ def stake_terms(output: str, keystore: "Path | str | None", directory: Path, for
         print_fields(fields)
 
 
-async def _terms(changes: dict[str, int], force: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _terms(changes: dict[str, int], force: bool, keystore: Path | str | None, directory: Path) -> dict[str, Any]:
     from dataclasses import replace
 
     async with registry(directory, keystore) as chain:
@@ -292,7 +292,7 @@ async def _terms(changes: dict[str, int], force: bool, keystore: "Path | str | N
         }
 
 
-async def _check_periods(chain: "RegistryChain", new_terms: "StakeTerms", force: bool) -> None:
+async def _check_periods(chain: RegistryChain, new_terms: StakeTerms, force: bool) -> None:
     """Raises ConfigInvalid if the periods do not fit into the timelock's delay.
 
     It only warns with ``force``, and if leaving takes no longer than under the present terms.
@@ -318,7 +318,7 @@ async def _check_periods(chain: "RegistryChain", new_terms: "StakeTerms", force:
 @output_option
 @keystore_option
 @directory_option
-def pin_image(image: str, remove: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def pin_image(image: str, remove: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Tie an image's name to a digest, given as NAME:TAG@sha256:…. Nodes then start only that image under the name."""
     fields = asyncio.run(_pin(image, remove, keystore, directory))
     if output == "json":
@@ -327,7 +327,7 @@ def pin_image(image: str, remove: bool, output: str, keystore: "Path | str | Non
         print_fields(fields)
 
 
-async def _pin(image: str, remove: bool, keystore: "Path | str | None", directory: Path) -> dict[str, str]:
+async def _pin(image: str, remove: bool, keystore: Path | str | None, directory: Path) -> dict[str, str]:
     from veil.base.types import Digest
     from veil.errors import ConfigInvalid
     from veil.host.runtime.images.reference import parse_reference
@@ -344,9 +344,7 @@ async def _pin(image: str, remove: bool, keystore: "Path | str | None", director
     return {"image": str(reference).partition("@")[0], "manifest": f"sha256:{pinned_digest.hex()}" if any(pinned_digest) else ""}
 
 
-async def _allow(
-    images: tuple[bytes, ...], remove: bool, every: bool, keystore: "Path | str | None", directory: Path
-) -> "ImageList":
+async def _allow(images: tuple[bytes, ...], remove: bool, every: bool, keystore: Path | str | None, directory: Path) -> ImageList:
     from veil.base.types import Digest
     from veil.cluster.mesh.blobs import BlobStore
     from veil.errors import Untrusted
@@ -367,7 +365,7 @@ async def _allow(
     return new_list
 
 
-async def _allowed(chain: "RegistryChain", blobs: "BlobStore") -> "ImageList":
+async def _allowed(chain: RegistryChain, blobs: BlobStore) -> ImageList:
     """Returns the list of allowed images that the registry names. Raises NotFound when this node does not have it."""
     from veil.cluster.chain.images import image_list_digest
     from veil.errors import NotFound
@@ -394,7 +392,7 @@ async def _allowed(chain: "RegistryChain", blobs: "BlobStore") -> "ImageList":
 @keystore_option
 @directory_option
 def limit(
-    namespace: str, everybody: bool, decisions: int | None, output: str, keystore: "Path | str | None", directory: Path
+    namespace: str, everybody: bool, decisions: int | None, output: str, keystore: Path | str | None, directory: Path
 ) -> None:
     """Show or set how many placement decisions NAMESPACE may use in one key epoch.
 
@@ -412,7 +410,7 @@ def limit(
         print_fields(fields)
 
 
-async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | None", directory: Path) -> int:
+async def _limit(namespace: str, decisions: int | None, keystore: Path | str | None, directory: Path) -> int:
     from veil.model.store.projection import EVERY_NAMESPACE
     from veil.model.wire.objects import namespace_id
 
@@ -428,7 +426,7 @@ async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | 
 @output_option
 @keystore_option
 @directory_option
-def restrict(restricted: bool | None, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def restrict(restricted: bool | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Show or set whether creating a namespace needs the role REQUESTER. This limits who can request placements.
 
     Existing namespaces keep their owners. Grant the role with `veil registry role grant REQUESTER ACCOUNT`. An owner admits
@@ -453,7 +451,7 @@ def restrict(restricted: bool | None, output: str, keystore: "Path | str | None"
 @output_option
 @keystore_option
 @directory_option
-def down_signers(count: int | None, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def down_signers(count: int | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Show or set how many organisations must sign that a node is dead before it is marked down.
 
     A COUNT of 0 means a majority of the organisations, but at most 3. Replicas move without a mark, when their lease ends.
@@ -472,13 +470,13 @@ def down_signers(count: int | None, output: str, keystore: "Path | str | None", 
         print_fields(fields)
 
 
-def _policy_of(projection: "Projection") -> "ClusterPolicy":
+def _policy_of(projection: Projection) -> ClusterPolicy:
     from veil.model.wire.policy import read_policy
 
     return read_policy(projection.policy())
 
 
-def _show(cluster_policy: "ClusterPolicy", output: str) -> None:
+def _show(cluster_policy: ClusterPolicy, output: str) -> None:
     from veil.model.wire.policy import policy_fields
 
     _print(policy_fields(cluster_policy), output)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from veil.model.wire.nodes import KeyEpoch
 
 
-async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
+async def registered(chain: RegistryChain, peer: PeerId) -> dict[str, Any]:
     """Returns what the registry has of the node now."""
     from veil.base.identity import peer_id_text
     from veil.cluster.chain.organisations.records import read_organisations
@@ -42,7 +42,7 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     return fields
 
 
-def own_peer(directory: Path) -> "PeerId":
+def own_peer(directory: Path) -> PeerId:
     from veil.base.identity import peer_id_in
 
     return peer_id_in(directory / "peer.key")
@@ -60,7 +60,7 @@ def show(fields: dict[str, Any], output: str, next_step: str, *, with_stake: boo
         click.echo(next_step.replace("PEER", fields["peer"]), err=True)
 
 
-def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
+def fetched_epoch(directory: Path, digest: Digest) -> KeyEpoch | None:
     """Returns the epoch with ``digest``; None if the node in ``directory`` has not fetched it."""
     from veil.cluster.mesh.blobs import BlobStore
     from veil.errors import NotFound

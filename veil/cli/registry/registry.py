@@ -86,11 +86,11 @@ def deploy(
     rpc: str,
     keystore: Path | str | None,
     passphrase_file: Path | None,
-    admin: "Address | None",
-    arbiter: "Address | None",
-    guardian: "Address | None",
-    proposers: "tuple[Address, ...]",
-    voters: "tuple[Address, ...] | None",
+    admin: Address | None,
+    arbiter: Address | None,
+    guardian: Address | None,
+    proposers: tuple[Address, ...],
+    voters: tuple[Address, ...] | None,
     delay_s: int,
     channel: bool,
     alone: bool,
@@ -148,7 +148,7 @@ def _endpoints(rpc: str) -> list[str]:
     raise ConfigInvalid("--rpc needs URLs that begin with http:// or https://", hint="for example http://127.0.0.1:8545")
 
 
-async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:
+async def _check_accounts(rpc: list[str], accounts: list[Address]) -> None:
     from veil.cluster.chain.endpoints.failover import Endpoints
     from veil.cluster.chain.governance.deploy import NOWHERE
 
@@ -159,7 +159,7 @@ async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:
         await endpoints.close()
 
 
-def _check_arbiter(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
+def _check_arbiter(arbiter: Address | None, admin: Address, proposers: tuple[Address, ...]) -> str:
     """Returns a warning if one account is both arbiter and proposer; else an empty text.
 
     Raises ConfigInvalid instead if --arbiter named that account.
@@ -180,7 +180,7 @@ def _warn(text: str) -> None:
         click.echo(f"warning: {text}", err=True)
 
 
-def _show_deployment(deployment: "Deployment", rpc: str, finality: str, output: str) -> None:
+def _show_deployment(deployment: Deployment, rpc: str, finality: str, output: str) -> None:
     fields = {
         "registry": deployment.registry,
         "block": deployment.block,
@@ -217,7 +217,7 @@ def status(output: str, directory: Path) -> None:
     from veil.base.settings.loading import load_settings
     from veil.cluster.chain.governance import upgrades
 
-    async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
+    async def read() -> tuple[RegistryChain, Status, dict[str, Any]]:
         async with administration.registry(directory, None) as chain:
             state = await upgrades.status(chain, load_settings(directory).contract_block)
             return chain, state, await _channel_fields(chain, state) | await _founding_fields(chain, state, directory)
@@ -258,7 +258,7 @@ def status(output: str, directory: Path) -> None:
     print_fields({name: "-" if value is None else value for name, value in fields.items()})
 
 
-async def _founding_fields(chain: "RegistryChain", state: "Status", directory: Path) -> dict[str, Any]:
+async def _founding_fields(chain: RegistryChain, state: Status, directory: Path) -> dict[str, Any]:
     """Returns how the cluster was founded. The constructors of an administrator's registry are not checked."""
     from veil.cluster.chain.organisations.founding_check import FoundingVerdict, check_founding
     from veil.node.founding.answers import FILE
@@ -271,7 +271,7 @@ async def _founding_fields(chain: "RegistryChain", state: "Status", directory: P
     return {"founding": check.verdict, **calls}
 
 
-async def _channel_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
+async def _channel_fields(chain: RegistryChain, state: Status) -> dict[str, Any]:
     """Returns the channel's fields, or none if the policy names no channel."""
     from veil.base.types import Address
     from veil.cluster.channel.contract import is_released
@@ -301,9 +301,9 @@ async def _channel_fields(chain: "RegistryChain", state: "Status") -> dict[str, 
 @keystore_option
 @directory_option
 def upgrade(
-    scheduled: "Address | None",
+    scheduled: Address | None,
     only_code: bool,
-    code: "Address | None",
+    code: Address | None,
     migration: bytes,
     output: str,
     keystore: Path | str | None,
@@ -333,7 +333,7 @@ def upgrade(
         click.echo(f"a vote or a proposer schedules it: `{command}`", err=True)
 
 
-async def _warn_of_superseded(chain: "RegistryChain", near_block: int) -> None:
+async def _warn_of_superseded(chain: RegistryChain, near_block: int) -> None:
     """Names the contracts that an upgrade leaves behind. An upgrade does not need them, so a failure here only warns."""
     from veil.cluster.chain.governance import upgrades
     from veil.errors import VeilError
@@ -346,9 +346,9 @@ async def _warn_of_superseded(chain: "RegistryChain", near_block: int) -> None:
 
 
 async def _upgrade(
-    scheduled: "Address | None",
+    scheduled: Address | None,
     only_code: bool,
-    code: "Address | None",
+    code: Address | None,
     migration: bytes,
     keystore: Path | str | None,
     directory: Path,
@@ -383,7 +383,7 @@ async def _upgrade(
 @output_option
 @keystore_option
 @directory_option
-def pay_pool(account: "Address", amount: int, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
+def pay_pool(account: Address, amount: int, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Credit ACCOUNT with AMOUNT ether from the pool of forfeited stakes and bonds. `veil node withdraw` collects it."""
 
     async def act() -> dict[str, Any]:

@@ -93,10 +93,10 @@ def list_(namespace: str, output: str, directory: Path) -> None:
 @directory_option
 def grant(
     namespace: str,
-    accounts: "tuple[Address, ...]",
+    accounts: tuple[Address, ...],
     rights: tuple[str, ...],
     output: str,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> None:
     """Give ACCOUNT rights in NAMESPACE, in addition to those it has. An organisation's name stands for all its present nodes."""
@@ -112,10 +112,10 @@ def grant(
 @directory_option
 def revoke(
     namespace: str,
-    accounts: "tuple[Address, ...]",
+    accounts: tuple[Address, ...],
     rights: tuple[str, ...],
     output: str,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> None:
     """Take rights in NAMESPACE from ACCOUNT. An organisation's name stands for all its accounts."""
@@ -124,10 +124,10 @@ def revoke(
 
 async def _change(
     namespace: str,
-    accounts: "tuple[Address, ...]",
+    accounts: tuple[Address, ...],
     names: tuple[str, ...],
     is_granted: bool,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> dict[str, Any]:
     from veil.cluster.chain.records import Right
@@ -160,7 +160,7 @@ async def _change(
             return {"namespace": namespace, "account": accounts[0], **others, "rights": _names(held)}
 
 
-def _names(held_rights: "Right") -> list[str]:
+def _names(held_rights: Right) -> list[str]:
     from veil.cluster.chain.records import Right
 
     return [name for name in NAMES if Right[name.upper()] in held_rights]

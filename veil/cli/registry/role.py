@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from veil.base.types import Address
     from veil.cluster.chain.client import RegistryChain
 
-HOLDER: "NamedAccounts[Address | tuple[Address, ...]]" = NamedAccounts(lambda accounts: accounts.all, lambda account: account)
+HOLDER: NamedAccounts[Address | tuple[Address, ...]] = NamedAccounts(lambda accounts: accounts.all, lambda account: account)
 """A name gives all accounts of the organisation, among which :func:`_holder` finds the one that has the role."""
 
 
@@ -71,7 +71,7 @@ def list_(output: str, directory: Path) -> None:
 @output_option
 @keystore_option
 @directory_option
-def grant(name: str, account: "Address", execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def grant(name: str, account: Address, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Give ROLE to ACCOUNT. An administrator of that role may do this, or the timelock. In a founded cluster it is a vote."""
     show_change(asyncio.run(_change(name, account, True, execute, keystore, directory)), output)
 
@@ -85,10 +85,10 @@ def grant(name: str, account: "Address", execute: bool, output: str, keystore: "
 @directory_option
 def revoke(
     name: str,
-    account: "Address | tuple[Address, ...]",
+    account: Address | tuple[Address, ...],
     execute: bool,
     output: str,
-    keystore: "Path | str | None",
+    keystore: Path | str | None,
     directory: Path,
 ) -> None:
     """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock. In a founded cluster it is a vote.
@@ -98,7 +98,7 @@ def revoke(
     show_change(asyncio.run(_change(name, account, False, execute, keystore, directory)), output)
 
 
-async def _holder(chain: "RegistryChain", name: str, accounts: "tuple[Address, ...]") -> "Address":
+async def _holder(chain: RegistryChain, name: str, accounts: tuple[Address, ...]) -> Address:
     """Returns the only one of ``accounts`` that holds the role. Raises NotFound, Conflict."""
     from veil.cluster.chain.events.history import read_registry
     from veil.cluster.chain.records import role_id
@@ -113,7 +113,7 @@ async def _holder(chain: "RegistryChain", name: str, accounts: "tuple[Address, .
 
 
 async def _change(
-    name: str, account: "Address | tuple[Address, ...]", held: bool, execute: bool, keystore: "Path | str | None", directory: Path
+    name: str, account: Address | tuple[Address, ...], held: bool, execute: bool, keystore: Path | str | None, directory: Path
 ) -> dict[str, Any]:
     from veil.cluster.chain.governance.upgrades import change_role
 
@@ -138,7 +138,7 @@ async def _change(
 @output_option
 @keystore_option
 @directory_option
-def set_admin(name: str, admin_role: str, execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def set_admin(name: str, admin_role: str, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Let the holders of ADMIN_ROLE grant and revoke ROLE, for example so that a team manages its own members."""
 
     async def act() -> dict[str, Any]:

@@ -20,7 +20,7 @@ OR_FORCE = "or give --force: older nodes then take no part in placement"
 
 
 def too_old(
-    members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: compatibility.Release = compatibility.SEALED_MARKS.since
+    members: Mapping[PeerId, NodeRow], nodes: Iterable[Obj], since: compatibility.Release = compatibility.SEALED_MARKS.since
 ) -> list[str]:
     """Names the registry's ``members`` that run a release before ``since``, or an unknown one.
 
@@ -37,7 +37,7 @@ def too_old(
     return older_members(member_nodes, since)
 
 
-def check_members_support_sealed_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
+def check_members_support_sealed_marks(directory: Path, members: Mapping[PeerId, NodeRow], *, otherwise: str = "") -> None:
     """Raises Conflict, with the names, while a member is too old or the node in ``directory`` has not heard its version.
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
@@ -46,7 +46,7 @@ def check_members_support_sealed_marks(directory: Path, members: Mapping[PeerId,
 
 
 def check_committee_has_circuits(
-    directory: Path, members: Mapping[PeerId, "NodeRow"], committee: Collection[bytes], *, otherwise: str = ""
+    directory: Path, members: Mapping[PeerId, NodeRow], committee: Collection[bytes], *, otherwise: str = ""
 ) -> None:
     """Raises as :func:`check_members_support_sealed_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
     if committee_members := {peer: row for peer, row in members.items() if peer in committee}:
@@ -66,7 +66,7 @@ def check_all_run(
     feature: compatibility.ReleaseFeature,
     what: str,
     directory: Path,
-    members: Mapping[PeerId, "NodeRow"],
+    members: Mapping[PeerId, NodeRow],
     *,
     otherwise: str,
     where: str = "every node",

@@ -94,7 +94,7 @@ def signers(connection: NodeConnection, output: str, directory: Path | None) -> 
     _print(specs[0].get("signers", []), output)
 
 
-def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> "ImageSigner | None":
+def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> ImageSigner | None:
     """Returns the signer that the options describe; None for a removal. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.host.signatures.signers import identity_signer, key_signer
@@ -113,7 +113,7 @@ def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> "I
     raise ConfigInvalid("which signer?", hint="give --key, or all of --issuer, --subject and --trusted-root, or --remove")
 
 
-def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None", *, every: bool = False) -> "ClusterPolicy":
+def with_signer(policy: ClusterPolicy, name: str, signer: ImageSigner | None, *, every: bool = False) -> ClusterPolicy:
     """Returns the policy with ``signer`` under ``name``, or with none. Raises NotFound, InvalidInput."""
     from veil.errors import ConfigInvalid, LimitExceeded, NotFound
     from veil.model.wire.codec import sha256
@@ -137,7 +137,7 @@ def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None"
 
 
 async def _trust(
-    name: str, signer: "ImageSigner | None", every: bool, keystore: Path | str | None, directory: Path
+    name: str, signer: ImageSigner | None, every: bool, keystore: Path | str | None, directory: Path
 ) -> list[dict[str, str]]:
     from veil.cluster.mesh.blobs import BlobStore
     from veil.model.wire.policy import read_policy, write_policy

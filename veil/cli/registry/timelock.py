@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 @output_option
 @keystore_option
 @directory_option
-def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
+def pause(output: str, keystore: Path | str | None, directory: Path) -> None:
     """Stop writes to the registry in an emergency. Only a guardian may do this. Workloads keep running.
 
     Leaving, disputes and withdrawals stay possible. The pause ends by itself after three days. A guardian can pause once, and
@@ -55,7 +55,7 @@ def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
 @output_option
 @keystore_option
 @directory_option
-def unpause(execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def unpause(execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """End a pause early. This goes through the timelock, so it takes effect after the delay."""
 
     async def act() -> dict[str, Any]:
@@ -75,7 +75,7 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
 @output_option
 @keystore_option
 @directory_option
-def set_delay(seconds: int, force: bool, execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def set_delay(seconds: int, force: bool, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Make later changes wait SECONDS in the timelock. This change itself waits for the present delay."""
 
     async def act() -> dict[str, Any]:
@@ -130,7 +130,7 @@ def changes(output: str, directory: Path) -> None:
 @output_option
 @keystore_option
 @directory_option
-def execute(operation: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def execute(operation: Digest, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Carry out a scheduled change after the timelock's delay. `veil registry changes` shows its OPERATION."""
     _end(operation, "Done", output, keystore, directory)
 
@@ -140,12 +140,12 @@ def execute(operation: "Digest", output: str, keystore: "Path | str | None", dir
 @output_option
 @keystore_option
 @directory_option
-def cancel(operation: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def cancel(operation: Digest, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Cancel a scheduled change. `veil registry changes` shows its OPERATION. It can be scheduled again."""
     _end(operation, "Cancelled", output, keystore, directory)
 
 
-def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def _end(operation: Digest, state: str, output: str, keystore: Path | str | None, directory: Path) -> None:
     async def act() -> dict[str, Any]:
         from veil.cluster.chain.governance import upgrades
         from veil.cluster.chain.governance.timelock_queue import describe_operation

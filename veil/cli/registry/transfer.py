@@ -33,7 +33,7 @@ class _Transfer:
     """Names a namespace and its new owner: an account, or a ``role`` with the address that stands for it."""
 
     namespace: str
-    owner: "Address"
+    owner: Address
     role: str | None
 
     @property
@@ -60,7 +60,7 @@ class _Transfer:
 @output_option
 @keystore_option
 @directory_option
-def transfer(namespace: str, account: "Address | None", role: str | None, output: str, **how: Any) -> None:
+def transfer(namespace: str, account: Address | None, role: str | None, output: str, **how: Any) -> None:
     """Offer NAMESPACE to ACCOUNT or to a role. The new owner accepts with the same command, signed with its own key.
 
     All rights that you granted then end, and you cannot undo it. Until then, naming the present owner withdraws the offer.
@@ -118,7 +118,7 @@ async def _transfer(
     return {"namespace": request.namespace, "owner": owner.address, **role, **(scheduled or state)}
 
 
-async def _send(chain: "RegistryChain", request: _Transfer) -> None:
+async def _send(chain: RegistryChain, request: _Transfer) -> None:
     from veil.cluster.chain.records import role_id
 
     if request.role:
@@ -127,7 +127,7 @@ async def _send(chain: "RegistryChain", request: _Transfer) -> None:
         await chain.set_namespace_owner(request.where, request.owner)
 
 
-async def _by_timelock(chain: "RegistryChain", request: _Transfer, execute: bool) -> dict[str, str]:
+async def _by_timelock(chain: RegistryChain, request: _Transfer, execute: bool) -> dict[str, str]:
     """Schedules the call and returns its fields, or executes it and returns none."""
     from veil.cluster.chain.governance.upgrades import call_by_timelock
     from veil.cluster.chain.records import role_id

@@ -17,7 +17,7 @@ class _Address(click.ParamType["Address"]):
 
     name = "address"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Address":
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Address:
         from eth_utils.address import is_address, to_checksum_address
 
         from veil.base.types import Address
@@ -33,7 +33,7 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
 
     name = "accounts"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "tuple[Address, ...]":
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[Address, ...]:
         from veil.cluster.chain.governance.deploy import VOTERS_MAX
 
         if isinstance(value, tuple):
@@ -51,7 +51,7 @@ class _Peer(click.ParamType["PeerId"]):
 
     name = "peer"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "PeerId":
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> PeerId:
         from veil.base.identity import parse_peer_id
         from veil.errors import ConfigInvalid, VeilError
 
@@ -86,7 +86,7 @@ class _Digest(click.ParamType["Digest"]):
 
     name = "digest"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Digest":
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Digest:
         from veil.base.types import Digest
 
         try:

@@ -41,8 +41,8 @@ if TYPE_CHECKING:
 def propose(
     file: bytes | None,
     reason: str,
-    admitted: "tuple[Address, ...]",
-    expelled: "tuple[Address, ...]",
+    admitted: tuple[Address, ...],
+    expelled: tuple[Address, ...],
     output: str,
     keystore: Path | str | None,
     directory: Path,
@@ -106,7 +106,7 @@ def proposals(output: str, directory: Path) -> None:
 @output_option
 @keystore_option
 @directory_option
-def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+def vote(proposal: Digest, choice: str, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Vote on PROPOSAL, as `veil registry proposals` names it. You cannot change your vote."""
 
     async def act() -> dict[str, int]:
@@ -124,7 +124,7 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
 @output_option
 @keystore_option
 @directory_option
-def schedule(proposal: "Digest", output: str, keystore: Path | str | None, directory: Path) -> None:
+def schedule(proposal: Digest, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Send an accepted PROPOSAL to the timelock. Any account may do this. After the delay, run `veil registry execute`.
 
     A proposal expires if it is not scheduled within 30 days of its vote, or not executed within 30 days after the delay.
@@ -146,14 +146,14 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
 @click.option("--code", type=ADDRESS, help="check the Governor that another account deployed, instead of deploying one")
 @keystore_option
 @directory_option
-def governor(code: "Address | None", keystore: Path | str | None, directory: Path) -> None:
+def governor(code: Address | None, keystore: Path | str | None, directory: Path) -> None:
     """Deploy this release's Governor for the same voters, and print the file for `veil registry propose`.
 
     Any account may do this. Each voter checks the new Governor with --code. Once it is in place, proposals that the old one has
     not executed must be made again.
     """
 
-    async def act() -> "tuple[Address, dict[str, Any]]":
+    async def act() -> tuple[Address, dict[str, Any]]:
         from veil.cluster.chain.governance import votes
         from veil.cluster.chain.governance.unsigned import CallToMake, safe_batch
 
@@ -168,7 +168,7 @@ def governor(code: "Address | None", keystore: Path | str | None, directory: Pat
     )
 
 
-def _describe_proposal(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
+def _describe_proposal(proposal: Proposal, registry_address: str) -> dict[str, Any]:
     from veil.cluster.chain.governance.timelock_queue import effects
 
     return {

@@ -31,7 +31,7 @@ def old_channel(address: str) -> Superseded:
     )
 
 
-async def superseded(chain: "RegistryChain", governing: "Governing | None") -> list[Superseded]:
+async def superseded(chain: RegistryChain, governing: Governing | None) -> list[Superseded]:
     """Returns the registry's Governor and its channel, where they are not this release's."""
     from veil.base.types import Address
     from veil.cluster.chain.governance.released_code import is_released_governor

@@ -88,7 +88,7 @@ def code_creation(artifact: str, *args: Any, release: str = "") -> bytes:
     return encode_creation(artifact, code.bytecode, args)
 
 
-async def web3_of(endpoints: Endpoints) -> "AsyncWeb3[Any]":
+async def web3_of(endpoints: Endpoints) -> AsyncWeb3[Any]:
     """Returns web3 over ``endpoints``. Its requests raise Veil's errors."""
     await load_web3()
     from veil.cluster.chain.provider import connect

@@ -226,7 +226,7 @@ class DevChain:
             pid = int(record["pid"])
             self.port = int(record["port"])
             self.pid = pid
-        except (OSError, ValueError, KeyError):
+        except OSError, ValueError, KeyError:
             self.pid = 0
             self.port = 0
 
@@ -245,7 +245,7 @@ def _is_ending(pid: int) -> bool:
 def _is_whole(state: Path) -> bool:
     try:
         msgspec.json.decode(state.read_bytes(), type=msgspec.Raw)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return False
     return True
 

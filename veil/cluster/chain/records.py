@@ -93,7 +93,7 @@ class EpochDigests:
     threshold: int
 
     @classmethod
-    def of(cls, epoch: KeyEpoch) -> "EpochDigests":
+    def of(cls, epoch: KeyEpoch) -> EpochDigests:
         """Returns the digests that the registry must hold for a published epoch."""
         return cls(
             public_key=Digest(epoch.public_key),

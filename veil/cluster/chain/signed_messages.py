@@ -71,5 +71,5 @@ def signer_of(message: dict[str, Any], signature: bytes) -> Address | None:
         return None
     try:
         return Address(Account.recover_message(encode_typed_data(full_message=message), signature=signature))
-    except (ValueError, BadSignature, ValidationError):
+    except ValueError, BadSignature, ValidationError:
         return None

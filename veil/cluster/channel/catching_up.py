@@ -315,7 +315,7 @@ class CatchingUp:
         rows = [*ledger.rows.values(), *replaced]
         try:
             await self._checking.check(head, rows)
-        except (Untrusted, Forbidden):
+        except Untrusted, Forbidden:
             if self._checking.needs_no_receipts(head.update):
                 raise
             for seat in (seats := self._members.seats(ledger.namespace)):

@@ -78,7 +78,7 @@ class Collecting:
                 break  # asking the others would only split them between two updates
         raise self._most_useful_error(verdicts, len(seats))
 
-    async def _ask(self, proposal: Attested, seats: Iterable[Seat]) -> AsyncGenerator[tuple[Seat, ReceiptAnswer], None]:
+    async def _ask(self, proposal: Attested, seats: Iterable[Seat]) -> AsyncGenerator[tuple[Seat, ReceiptAnswer]]:
         """Yields the seats' answers as they come. A seat that gives none is left out."""
         seat_by_task = {asyncio.create_task(self._verdict(proposal, seat)): seat for seat in seats}
         try:

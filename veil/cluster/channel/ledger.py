@@ -98,7 +98,7 @@ class Ledger:
         """True if it has an object of another namespace, which no update can have put there."""
         return any(namespace_of(object_id) != self.namespace for _, object_id in self.rows)
 
-    def after(self, update: Update, head: Attested | None = None) -> "Ledger":
+    def after(self, update: Update, head: Attested | None = None) -> Ledger:
         """Returns the ledger after the next update, which ``head`` attests.
 
         Raises Conflict if the update does not follow, Untrusted if it is inconsistent, and LimitExceeded.

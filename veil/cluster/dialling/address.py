@@ -32,7 +32,7 @@ class MachineAddress(NamedTuple):
             return _NAME.fullmatch(self.host) is not None
 
     @classmethod
-    def parse(cls, text: str) -> "MachineAddress":
+    def parse(cls, text: str) -> MachineAddress:
         """Reads HOST:PORT or [IPV6]:PORT. Any other text is the host, which the caller checks."""
         match = _WITH_PORT.fullmatch(text)
         if match is None or int(match["port"]) > PORT_MAX:

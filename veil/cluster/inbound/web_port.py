@@ -144,7 +144,7 @@ class WebPort:
                     ssl_shutdown_timeout=HANDSHAKE_S,
                 )
             await sleep_excluding_stalls(self._header_s)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             connection.close()
         finally:
             if handler in self._silent:

@@ -286,7 +286,7 @@ class ChainApplication:
         try:
             first = next((transaction for transaction in transactions if transaction.startswith(_REMOVAL)), b"")
             removal = msgspec.json.decode(first, type=SignedRemoval)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return None
         return removal if await self._is_due(removal) else None
 

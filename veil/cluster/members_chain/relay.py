@@ -139,7 +139,7 @@ class RelayUser:
         while True:
             try:
                 await self._wait(await self.reach(ANYBODY, relay, self._relays[relay]))
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 await asyncio.sleep(AGAIN_S)
 
     async def _wait(self, stream: ChainStream) -> None:

@@ -87,7 +87,7 @@ class BlobStore:
         digest = sha256(content)
         try:
             os.utime(self.path(digest))
-        except (FileNotFoundError, PermissionError):
+        except FileNotFoundError, PermissionError:
             with self.receive(digest) as receiving:
                 receiving.write(content)
         return digest

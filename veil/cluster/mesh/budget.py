@@ -17,7 +17,7 @@ class Bucket:
     at_s: float
 
     @classmethod
-    def full(cls, capacity: float, per_s: float, now_s: float) -> "Bucket":
+    def full(cls, capacity: float, per_s: float, now_s: float) -> Bucket:
         return cls(capacity=capacity, per_s=per_s, tokens=capacity, at_s=now_s)
 
     def take(self, amount: float, now_s: float) -> bool:

@@ -211,7 +211,7 @@ class Child:
         else:
             self._on_message(head, payload)
 
-    def _supervisor_ended(self, task: "asyncio.Task[None]") -> None:
+    def _supervisor_ended(self, task: asyncio.Task[None]) -> None:
         """Reports a supervisor that failed in a way that no restart mends (no interpreter, no file descriptors).
 
         It does nothing if :meth:`stop` has cancelled the supervisor.
@@ -228,7 +228,7 @@ class Child:
             else:
                 self._ready.set_exception(error)
 
-    async def _end_process(self, logs: "asyncio.Task[None]") -> None:
+    async def _end_process(self, logs: asyncio.Task[None]) -> None:
         if self._writer is not None:
             self._writer.close()
             self._writer = None

@@ -39,12 +39,12 @@ class Feed:
             self._put(queue, None)
 
     @staticmethod
-    def _put(queue: "asyncio.Queue[Member | None]", item: Member | None) -> None:
+    def _put(queue: asyncio.Queue[Member | None], item: Member | None) -> None:
         if queue.full():
             queue.get_nowait()
         queue.put_nowait(item)
 
-    async def _read(self, queue: "asyncio.Queue[Member | None]") -> AsyncIterator[Member]:
+    async def _read(self, queue: asyncio.Queue[Member | None]) -> AsyncIterator[Member]:
         try:
             while (member := await queue.get()) is not None:
                 yield member

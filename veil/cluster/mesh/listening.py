@@ -51,7 +51,7 @@ class ListenPorts:
     def _read(self) -> tuple[str, ...]:
         try:
             bound = tuple(self._file.read_text().split()) if self._file is not None else ()
-        except (OSError, UnicodeDecodeError):
+        except OSError, UnicodeDecodeError:
             return ()
         return bound if self._fits(bound) else ()
 

@@ -56,5 +56,5 @@ def instance_of(obj: Obj) -> ReplicaKey | None:
     try:
         object_id, generation, replica = obj["metadata"]["annotations"][KEY].split("/")
         return ReplicaKey(ObjectId(bytes.fromhex(object_id)), Generation(int(generation)), int(replica))
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None

@@ -150,7 +150,7 @@ async def _check_priority_class(
     try:
         try:
             pod = await namespace.create(PODS, _pod_of_class(name, NOTHING, settings), dry_run=True)  # a full quota admits it
-        except (Forbidden, InvalidInput):  # a LimitRange may have a minimum
+        except Forbidden, InvalidInput:  # a LimitRange may have a minimum
             pod = await namespace.create(PODS, _pod_of_class(name, SMALL, settings), dry_run=True)
     except (Forbidden, InvalidInput) as error:
         if "no PriorityClass with name" in error.message:

@@ -87,7 +87,7 @@ class ClusterOverview:
                     await self._add_invitations(report, address)
                     if not reads_through_seats(self._directory):  # a small member has no vote
                         await self._vote.add_votes(report, address, self._projection)
-        except (VeilError, OSError):
+        except VeilError, OSError:
             report["next"].append(CHAIN_SILENT)
         return report | {"advice": parts.advice_for(report) + [TWO_ORGANISATIONS] * (len(report["organisations"]) == 2)}
 

@@ -25,7 +25,7 @@ class Shape:
     size: Figures
 
     @classmethod
-    def from_spec(cls, spec: Obj) -> "Shape":
+    def from_spec(cls, spec: Obj) -> Shape:
         return cls(spec, without_figures(spec["template"])[1].total())
 
 

@@ -133,7 +133,7 @@ class Executor:
                     stuck.add(action.container)
                 elif self._volumes.group_changes.is_under_way(key.text):
                     break  # no later container may start first
-            except (NotFound, Unavailable):
+            except NotFound, Unavailable:
                 raise
             except (VeilError, OSError) as error:
                 stuck.add(action.container)

@@ -166,5 +166,5 @@ class WaitingPrograms:
 def _read(path: Path) -> WaitingProgram | None:
     try:
         return msgspec.json.decode(path.read_bytes(), type=WaitingProgram)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return None

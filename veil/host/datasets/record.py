@@ -118,5 +118,5 @@ def _entry(line: bytes, number: int) -> RecordEntry:
             who=str(event["user"]["username"]),
             **texts,
         )
-    except (msgspec.DecodeError, KeyError, TypeError, ValueError, AttributeError):
+    except msgspec.DecodeError, KeyError, TypeError, ValueError, AttributeError:
         return RecordEntry(event=RecordEvent.DAMAGED, dataset="", detail=f"line {number} of {RECORD}")

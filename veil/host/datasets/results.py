@@ -102,7 +102,7 @@ class HeldResults:
         """Returns an Instance's result; None if it has none, or a damaged one. The node then freezes it again."""
         try:
             return msgspec.json.decode((self._folder / instance / "result.json").read_bytes(), type=HeldResult)
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return None
 
     def on(self, dataset: str) -> dict[str, HeldResult]:

@@ -124,7 +124,7 @@ def _as_written(located: Located) -> Any:
     return as_typed(located.value, ())
 
 
-def _explained(error: "ValidationError", located: Located) -> Iterator[FieldError]:
+def _explained(error: ValidationError, located: Located) -> Iterator[FieldError]:
     path = tuple(error.absolute_path)
     schema: Any = error.schema
     value: Any = error.instance

@@ -277,7 +277,7 @@ class Runtime(Protocol):
         """Loads an OCI image layout tar under ``name``, and returns its manifest digest."""
         ...
 
-    async def images(self) -> "list[Image]":
+    async def images(self) -> list[Image]:
         """Returns every name of an image here."""
         ...
 

@@ -96,7 +96,7 @@ class ProcessRuntime:
         """Images are ignored: nothing is loaded, so there is no digest (empty)."""
         return ""
 
-    async def images(self) -> "list[Image]":
+    async def images(self) -> list[Image]:
         return []
 
     async def image_bytes(self, name: str) -> int:

@@ -57,7 +57,7 @@ class GatewaySupervisor(CarrierSupervisor):
         """Returns what the gateway reported last; nothing before its first report."""
         try:
             return msgspec.json.decode((self._directory / REPORT).read_bytes(), type=GatewayReport)
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             return GatewayReport()
 
     async def sync(self) -> None:

@@ -99,7 +99,7 @@ class ConnectionSource(NamedTuple):
     """The Instance's own address. The server sees it, and no rule depends on it."""
 
     @property
-    def end(self) -> "End":
+    def end(self) -> End:
         """The source as rules name it: an address or a workload."""
         return ip_address(self.client) if self.client else self.workload
 

@@ -132,7 +132,6 @@ class _Room:
 _ROOM = _Room()
 
 
-
 class _End(asyncio.BufferedProtocol):
     """Passes one connection's bytes to the ``other`` end. It replaces the stream's protocol until :meth:`give_back`."""
 

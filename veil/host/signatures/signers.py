@@ -115,7 +115,7 @@ def root_parts(trusted_root: bytes) -> frozenset[str]:
     """Returns the kinds of authorities that a trusted root lists, by sigstore's names; none for what is no trusted root."""
     try:
         document = json.loads(trusted_root)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return frozenset()
     if not isinstance(document, dict) or not str(document.get("mediaType")).startswith(_ROOT_TYPE):
         return frozenset()

@@ -59,7 +59,7 @@ class _Trail:
         return self._source.blob(descriptor)
 
 
-async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> AsyncGenerator[StoredSignatures, None]:
+async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> AsyncGenerator[StoredSignatures]:
     """Yields the signatures of ``manifest``, then of the indexes that lead to it from the tag or digest ``wanted``.
 
     An index counts only if its own bytes name the manifest, so a tag that has moved gives no signature to the image that runs.

@@ -110,7 +110,7 @@ class SignatureVerifier:
                 if problem := await self.look_for_cosign():
                     return SignatureVerdict(None, f"{problem} on this node", is_final=False)
                 verdict = await self._ask_registry(image, signers)
-        except (TimeoutError, DeadlineExceeded):
+        except TimeoutError, DeadlineExceeded:
             return SignatureVerdict(None, f"its signatures were not verified within {VERIFY_MAX_S:.0f} s", is_final=False)
         except VeilError as error:
             return SignatureVerdict(None, error.message, is_final=False)

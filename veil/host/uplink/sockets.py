@@ -108,7 +108,7 @@ class FlowListener:
     def _accept(self) -> None:
         try:
             connection, _ = self._socket.accept()
-        except (BlockingIOError, ConnectionAbortedError):
+        except BlockingIOError, ConnectionAbortedError:
             return
         except OSError:
             self._loop.remove_reader(self._socket)

@@ -111,7 +111,7 @@ def _command(text: str) -> tuple[str, ...]:
         return ("/bin/sh", "-ec", text) if text else ()
     try:
         words = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         words = [None]
     if not all(isinstance(word, str) for word in words):
         raise ValueError(f'{HOOK} begins with [" and is no JSON list of strings')

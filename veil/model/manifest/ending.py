@@ -59,5 +59,5 @@ def ended(workload: Obj) -> WorkOutcome | None:
     try:
         at_s = int(datetime.fromisoformat(record["at"]).timestamp())
         return WorkOutcome(int(record["generation"]), int(record["replicas"]), str(record["reason"]), at_s)
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None

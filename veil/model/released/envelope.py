@@ -80,7 +80,7 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
         }
 
     @classmethod
-    def of(cls, envelope: _Envelope) -> "EnvelopeV4":
+    def of(cls, envelope: _Envelope) -> EnvelopeV4:
         """Returns ``envelope`` in this form. Raises LimitExceeded where this form has no room for it."""
         steering_labels = _labels(envelope.steering)
         selector = envelope.selected_labels

@@ -48,7 +48,7 @@ class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
         return asdict(self) | {"labels": labels, "hostname": hostname, "offers": offers}
 
     @classmethod
-    def of(cls, info: _NodeInfo) -> "NodeInfoV3":
+    def of(cls, info: _NodeInfo) -> NodeInfoV3:
         """Returns ``info`` in this form. Raises LimitExceeded where this form has no room for it."""
         if len(labels := info.all_labels) > LABELS_MAX:
             raise LimitExceeded(f"{len(labels)} labels, with the host name and what the node offers, are more than {LABELS_MAX}")

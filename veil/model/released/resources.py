@@ -57,7 +57,7 @@ class ResourcesV1(ReleasedForm, frozen=True, tag="veil/resources.1"):
         }
 
     @classmethod
-    def of(cls, resources: _Resources) -> "ResourcesV1":
+    def of(cls, resources: _Resources) -> ResourcesV1:
         """Returns ``resources`` in this form. Raises LimitExceeded where this form has no room for the data's entry.
 
         Needs without room are left out: the node that gets the replica finds them in the template.

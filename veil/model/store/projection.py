@@ -213,7 +213,7 @@ class Projection:
         for callback in tuple(self._subscribers):
             callback()
 
-    def become(self, other: "Projection") -> None:
+    def become(self, other: Projection) -> None:
         """Replaces the chain's state with that of ``other``, in one step: no reader sees a state in between."""
         with collector_paused(), transaction(self._database) as database:
             for name in ("finality", "undo", *TABLES):

@@ -51,7 +51,7 @@ def limits_in(content: bytes) -> ClusterPolicy | None:
     try:
         limits = {name: value for name, value in _fields(content).items() if name in _LIMITS}
         return convert(limits, ClusterPolicy, builtin_types=(bytes,))
-    except (WireInvalid, ValidationError):
+    except WireInvalid, ValidationError:
         return None
 
 

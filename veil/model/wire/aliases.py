@@ -75,7 +75,7 @@ def aliases_in(template: bytes, resources: bytes) -> Aliases:
     """Returns the aliases in a replica's opened parts; none if their writer has put something else there."""
     try:
         return decode(resources, Resources).aliases or convert(decode(template, Body).spec.get("aliases", {}), dict[str, str])
-    except (WireInvalid, ValidationError):
+    except WireInvalid, ValidationError:
         return {}
 
 

@@ -53,7 +53,7 @@ class JointKeyEpoch(KeyEpoch, frozen=True, tag="veil/joint-key-epoch.1"):
     """Each dealer's signature over :attr:`unsigned`, in the order of ``dealers``."""
 
     @property
-    def unsigned(self) -> "JointKeyEpoch":
+    def unsigned(self) -> JointKeyEpoch:
         """Returns what the dealers sign: every other field."""
         return replace(self, signatures=())
 
@@ -67,7 +67,7 @@ class TwinKeyEpoch(KeyEpoch, frozen=True, tag="veil/twin-key-epoch.1"):
     """Each dealer's signature over :attr:`unsigned`, in the order of ``dealers``."""
 
     @property
-    def unsigned(self) -> "TwinKeyEpoch":
+    def unsigned(self) -> TwinKeyEpoch:
         """Returns what the dealers sign: every other field."""
         return replace(self, signatures=())
 

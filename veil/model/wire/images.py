@@ -45,7 +45,7 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
         """Returns the digests as users write them."""
         return [f"sha256:{manifest.hex()}" for manifest in self.manifests]
 
-    def drafted(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = (), every: bool = False) -> "ImageList":
+    def drafted(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = (), every: bool = False) -> ImageList:
         """Returns the list that a user wants in place of this one.
 
         Raises InvalidInput for what would allow every image by mistake.
@@ -57,7 +57,7 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
             raise InvalidInput("this would allow every image: the list would be empty", hint="if you want that: `--any`")
         return wanted
 
-    def changed(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = ()) -> "ImageList":
+    def changed(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = ()) -> ImageList:
         """Returns the list with ``added`` and without ``removed``."""
         return ImageList(manifests=tuple(sorted(set(self.manifests).union(added).difference(removed))))
 

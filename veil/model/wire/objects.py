@@ -163,7 +163,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
         """Returns the labels that a node needs: those of the node selector, and that of the runtime class."""
         return self.node_selector | runtime_labels(self.runtime_class)
 
-    def with_annex(self, annex: "Annex") -> "Envelope":
+    def with_annex(self, annex: Annex) -> Envelope:
         """Returns this envelope with the lists of its ``annex`` in their fields, in place of the digest."""
         steering = self.steering
         if steering.places_in_annex:

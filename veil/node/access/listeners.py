@@ -52,7 +52,7 @@ class Endpoint:
     def _last_port(self) -> int:
         try:
             return int(self._port_file.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return 0
 
     def token(self) -> Secret:

@@ -102,7 +102,7 @@ class NodeLogin:
             token = admitted.config.token.reveal().decode()
         try:
             return self._token_visitor(token)
-        except (Refused, Unavailable):
+        except Refused, Unavailable:
             return None
 
     async def end(self, halves: Halves) -> None:
@@ -136,5 +136,5 @@ def signer_of(text: str, signature: str) -> Address | None:
 
     try:
         return Address(Account.recover_message(encode_defunct(text=text), signature=signature))
-    except (ValueError, TypeError, BadSignature, ValidationError):
+    except ValueError, TypeError, BadSignature, ValidationError:
         return None

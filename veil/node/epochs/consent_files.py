@@ -47,7 +47,7 @@ class ConsentFiles:
         """Returns the operator's consent to renewals. One that cannot be read is none."""
         try:
             return decode((self._folder / "standing").read_bytes(), StandingConsent)
-        except (OSError, WireInvalid):
+        except OSError, WireInvalid:
             return None
 
     def give_standing(self) -> None:

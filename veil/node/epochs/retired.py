@@ -68,6 +68,6 @@ class RetiredEpochs:
         """Returns the digests of the epoch's blobs; None if its description is not here."""
         try:
             epoch = decode_epoch(self._blobs.read(digest))
-        except (NotFound, DigestMismatch, WireInvalid):
+        except NotFound, DigestMismatch, WireInvalid:
             return None
         return set(blobs_of(epoch))

@@ -68,5 +68,5 @@ class SpentSealingKeys:
             return True
         try:
             return self._peer not in decode_epoch(self._blobs.read(row.digest)).committee
-        except (NotFound, DigestMismatch, WireInvalid):
+        except NotFound, DigestMismatch, WireInvalid:
             return False

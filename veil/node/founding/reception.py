@@ -114,7 +114,7 @@ class Reception:
         try:
             async with asyncio.timeout(ANSWER_S):
                 return web.Response(body=encode(await self._progress(JoinRequest.from_bytes(await request.read()))))
-        except (Unavailable, TimeoutError):  # the error's message could name the operator's endpoints
+        except Unavailable, TimeoutError:  # the error's message could name the operator's endpoints
             return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE, text="the inviter's chain does not answer")
         except VeilError as error:
             return web.Response(status=HTTPStatus.FORBIDDEN, text=error.message)

@@ -160,7 +160,7 @@ class NamesKeeper:
     def _read_deposit(self, namespace: NamespaceId) -> NamesDeposit | None:
         try:
             return decode(self._path(namespace).read_bytes(), NamesDeposit)
-        except (FileNotFoundError, WireInvalid):
+        except FileNotFoundError, WireInvalid:
             return None
 
 

@@ -38,7 +38,7 @@ def with_permissions(view: ClusterView, key: ReplicaKey, workload: Obj, status: 
         return status
     try:
         needs = needs_of(workload["spec"].get("template") or {})
-    except (AttributeError, KeyError, TypeError, ValueError):  # another member's node may have written any template
+    except AttributeError, KeyError, TypeError, ValueError:  # another member's node may have written any template
         needs = MachineNeeds()
     message = needed_permissions(view, current.envelope, needs, key.replica)
     return replace(status, reason=reasons.PERMISSION_NEEDED, message=message) if message else status

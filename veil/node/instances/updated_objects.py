@@ -170,7 +170,7 @@ class UpdatedObjects:
         if name not in self._updates:
             try:
                 self._updates[name] = msgspec.json.decode(self._identity.open((self._folder / name).read_bytes()), type=_Update)
-            except (OSError, VeilError, msgspec.DecodeError):  # it is fetched again
+            except OSError, VeilError, msgspec.DecodeError:  # it is fetched again
                 self._updates[name] = None
         return self._updates[name]
 
@@ -186,7 +186,7 @@ def _sealed_generations(binding: Binding) -> dict[ObjectReference, int]:
     try:
         named = (reference for reference in changeable_references(spec["template"]) if isinstance(reference.name, str))
         return {reference: sealed_generation(spec.get("objects") or {}, reference) for reference in named}
-    except (KeyError, TypeError, ValueError, AttributeError, OverflowError):  # only its author's node has validated it
+    except KeyError, TypeError, ValueError, AttributeError, OverflowError:  # only its author's node has validated it
         return {}
 
 

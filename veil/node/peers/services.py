@@ -87,7 +87,7 @@ class _HomeAnswer:
     """The nodes that hold a replica of the namespace; None if no patch came."""
 
     @classmethod
-    def from_message(cls, answer: ServicesAnswer, ticket: Signed | None) -> "_HomeAnswer":
+    def from_message(cls, answer: ServicesAnswer, ticket: Signed | None) -> _HomeAnswer:
         distinct = {service.name: service for service in answer.services or ()}
         return cls(tuple(distinct.values()), ticket, encode(answer.policies) if answer.policies is not None else b"")
 

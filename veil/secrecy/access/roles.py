@@ -33,7 +33,7 @@ class RoleKey(NamedTuple):
         return self.kind == "ClusterRole" and self.name in BUILT_IN
 
     @classmethod
-    def of(cls, obj: Obj) -> "RoleKey":
+    def of(cls, obj: Obj) -> RoleKey:
         return cls(obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
 
 

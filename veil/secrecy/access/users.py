@@ -25,7 +25,7 @@ class ApiUser:
     name: str
     groups: tuple[str, ...] = ()
     grants: tuple[Grant, ...] = ()
-    creator: "ApiUser | None" = None
+    creator: ApiUser | None = None
     """The person who made this program's token. The program may do only what that person may do now."""
 
 

@@ -58,11 +58,11 @@ class KeyPlan:
         """
         return epoch_circuits(self.profiles, self.candidates, sealed=self.seals_marks)
 
-    def for_cluster(self, least_version: Release) -> "KeyPlan":
+    def for_cluster(self, least_version: Release) -> KeyPlan:
         """Returns the same plan in the latest revision that a cluster with this least version reads."""
         return replace(self, sizes=revised(self.sizes, least_version)) if self.seals_marks else self
 
-    def for_committee(self, members: int) -> "KeyPlan":
+    def for_committee(self, members: int) -> KeyPlan:
         """Returns the plan for exactly ``members``.
 
         Raises ConfigInvalid for a number that is not the plan's, or is impossible.

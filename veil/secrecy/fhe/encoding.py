@@ -170,7 +170,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     def digest(self) -> Digest:
         return Digest(hashlib.sha256(self.to_json()).digest())
 
-    def resized(self, resources: tuple[ResourceScale, ...], reference: dict[Name, int] | None = None) -> "Encoding":
+    def resized(self, resources: tuple[ResourceScale, ...], reference: dict[Name, int] | None = None) -> Encoding:
         """Returns this encoding with other sizes or fewer resources.
 
         The default reference is the largest cpu size, with MEMORY_A_CORE for each core.

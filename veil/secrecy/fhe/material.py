@@ -49,7 +49,7 @@ class EpochMaterial:
         return [msgspec.json.encode(head), self.public_key, self.evaluation_keys, self.encoding, self.known_input]
 
     @classmethod
-    def from_bytes(cls, data: bytes) -> "EpochMaterial":
+    def from_bytes(cls, data: bytes) -> EpochMaterial:
         """Reads what :meth:`to_bytes` wrote. Raises CiphertextInvalid unless ``data`` is of this form."""
         parts = frames.unpack(data)
         try:

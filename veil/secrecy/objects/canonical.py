@@ -23,13 +23,13 @@ class Admitted:
     """The spec as it will be shown once the object is anchored."""
 
     @classmethod
-    def of(cls, obj: Obj) -> "Admitted":
+    def of(cls, obj: Obj) -> Admitted:
         """Splits ``obj``, which must be valid, into the parts of a write."""
         parts = split(obj)
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
         return cls(parts, without_list_defaults(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
 
-    def with_notes(self, notes: ObjectNotes | None) -> "Admitted":
+    def with_notes(self, notes: ObjectNotes | None) -> Admitted:
         """Returns the same write with new notes."""
         return Admitted(replace(self.parts, notes=notes), self.spec)
 

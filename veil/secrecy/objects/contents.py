@@ -119,7 +119,7 @@ class Contents:
         part = await self.sealed_part(envelope, Digest(envelope.template))
         try:
             return decode(open_part(part, home_key(part, self._identity, life.before)), Body, max_bytes=BODY_MAX_BYTES)
-        except (Forbidden, Untrusted):
+        except Forbidden, Untrusted:
             return None
 
     async def key(self, envelope: Envelope, digest: Digest) -> Secret | None:

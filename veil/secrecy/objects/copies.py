@@ -102,7 +102,7 @@ class Copies:
     async def _ask(self, peer: PeerId, question: bytes) -> None:
         try:
             answer = decode(await self._mesh.request(peer, KEPT_PROTOCOL, question), KeptContents)
-        except (Unavailable, Untrusted):
+        except Unavailable, Untrusted:
             return  # an older version lacks this protocol, so it may be sent a content that it has
         for digest in answer.digests:
             self._holders.setdefault(Digest(digest), set()).add(peer)
@@ -159,7 +159,7 @@ class Copies:
         if not await self._mesh.has(digest):
             try:
                 await self._mesh.get(digest)
-            except (Unavailable, NotFound):
+            except Unavailable, NotFound:
                 return False
         self._here.add(digest)
         return True

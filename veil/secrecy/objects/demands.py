@@ -243,9 +243,7 @@ class Demands:
         envelope = envelope_of(row)
         return envelope is not None and self._withholds_shares(row, envelope) and not self._access.withholds_shares(envelope)
 
-    async def _anchor_together(
-        self, finished: "asyncio.Queue[_NewDemand | None]", remaining: int, group: asyncio.TaskGroup
-    ) -> int:
+    async def _anchor_together(self, finished: asyncio.Queue[_NewDemand | None], remaining: int, group: asyncio.TaskGroup) -> int:
         """Anchors demands as they are made, and returns how many.
 
         Demands that are sent together share a transaction, so each waits up to BATCH_WAIT_S for the next.
@@ -264,7 +262,7 @@ class Demands:
             ready = []
         return sum([await task for task in tasks])
 
-    async def _try_anchor(self, new: "_NewDemand") -> bool:
+    async def _try_anchor(self, new: _NewDemand) -> bool:
         try:
             await self.anchor(new.demand, replace=new.replaces)
         except VeilError as error:
@@ -272,7 +270,7 @@ class Demands:
             return False
         return True
 
-    async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_NewDemand | None":
+    async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> _NewDemand | None:
         """Makes one demand. Returns None if it is not missing, or if another node is responsible for it."""
         envelope = decode(row.envelope, Envelope)
         if not self._lacks_demand(row, keys):
@@ -311,7 +309,7 @@ class Demands:
         )
         return _NewDemand(demand, replaces=acting_home is not None or envelope.unshared)
 
-    async def _make_blank(self, envelope: Envelope, keys: EpochKeys) -> "_NewDemand | None":
+    async def _make_blank(self, envelope: Envelope, keys: EpochKeys) -> _NewDemand | None:
         namespace = namespace_of(envelope.object_id)
         if self._acting.of(namespace) != self._identity.peer_id:
             return None

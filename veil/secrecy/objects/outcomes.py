@@ -44,7 +44,7 @@ def while_sending(subject: str, verb: str = "stored") -> Iterator[None]:
         raise _reword(error, f"whether {subject} is {verb} is not known yet: {error.message}", error.hint) from error
     except Unavailable as error:
         raise _reword(error, f"{subject} was not {verb}: {error.message}", error.hint) from error
-    except (Refused, InvalidInput):
+    except Refused, InvalidInput:
         raise
     except Exception:
         note_step(f"{subject} may be {verb}")

@@ -521,7 +521,7 @@ def _check_partials(case: _Case) -> Result | None:
 def _signed_partial(case: _Case, signed: Signed, committee: Sequence[PeerId]) -> Partial | None:
     try:
         partial = open_signed(signed, case.local.cluster, Partial)
-    except (SignatureInvalid, WireInvalid):
+    except SignatureInvalid, WireInvalid:
         return None
     is_member = partial.member <= len(committee) and committee[partial.member - 1] == signed.signer
     return partial if is_member else None
@@ -653,7 +653,7 @@ def _evaluation_in(case: _Case, own: Transcript, signed: Signed) -> Digest | Non
     """Returns what a member signed as the result of exactly the inputs that are evaluated here; None for anything else."""
     try:
         partial = open_signed(signed, case.local.cluster, Partial)
-    except (SignatureInvalid, WireInvalid):
+    except SignatureInvalid, WireInvalid:
         return None
     evaluation = Digest(partial.evaluation)
     return evaluation if partial.transcript == transcript_root(own.open, own.inputs, evaluation) else None

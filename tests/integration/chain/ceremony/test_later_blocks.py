@@ -20,7 +20,7 @@ pytestmark = pytest.mark.chain
 class Dealer:
     """Reads the blocks by a clock that the test moves."""
 
-    async def begin(self, deployed: Deployed, level: Finality, **instead: Callable[[], Awaitable[object]] | None) -> "Dealer":
+    async def begin(self, deployed: Deployed, level: Finality, **instead: Callable[[], Awaitable[object]] | None) -> Dealer:
         chain = await deployed.client()
         self.clock, self.notes = HandClock(), list[str]()
         send = instead.get("send_empty", partial(chain.sender.send, chain.operator, b""))

@@ -20,7 +20,7 @@ class Api:
     def __init__(self, conditions: list[dict[str, str]]) -> None:
         self._conditions = conditions
 
-    async def __aenter__(self) -> "Api":
+    async def __aenter__(self) -> Api:
         return self
 
     async def __aexit__(self, *_: object) -> None: ...

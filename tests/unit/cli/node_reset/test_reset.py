@@ -44,7 +44,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
     (program := tmp_path / "veil").write_text(SERVICE)
     started = []
 
-    def start(*words: str, **variables: str) -> "subprocess.Popen[bytes]":
+    def start(*words: str, **variables: str) -> subprocess.Popen[bytes]:
         process = subprocess.Popen([sys.executable, "-IS", program, *words], env=variables, cwd=tmp_path, stdout=subprocess.PIPE)
         started.append(process)
         assert process.stdout is not None

@@ -73,7 +73,7 @@ class Node:
     contract: FakeContract
     projection: Projection = field(init=False)
     channel: Channel = field(init=False)
-    following: "asyncio.Task[None] | None" = None
+    following: asyncio.Task[None] | None = None
 
     @property
     def peer(self) -> PeerId:

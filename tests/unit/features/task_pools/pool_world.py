@@ -62,7 +62,7 @@ def journal_in(directory: Path) -> Journal:
 class SlotHost:
     """Its machine and its journal outlive its node."""
 
-    def __init__(self, world: "PoolWorld", number: int) -> None:
+    def __init__(self, world: PoolWorld, number: int) -> None:
         self.world, self.peer, self.directory = world, PeerId(bytes([number]) * 32), world.directory / f"host-{number}"
         self.machine, self.journal = FakeMachine(LoopClock()), journal_in(self.directory)
         self.machine.behaviours |= {

@@ -73,14 +73,14 @@ class Node:
     def peer(self) -> PeerId:
         return self.identity.peer_id
 
-    def meets(self, other: "Node", at: "Node") -> None:
+    def meets(self, other: Node, at: Node) -> None:
         """``other`` waits there for this one."""
         token = make_token(at.identity, CLUSTER, (self.peer, other.peer), time.time())
         host, port = at.listener.place
         self.addresses[other.peer] = ServiceAddress(peer=other.peer, hosts=() if at is self else (host,), port=port, token=token)
         other.waiting.sync((Meeting(peer=self.peer, hosts=(host,), port=port, token=token),))
 
-    async def says(self, other: "Node", words: bytes) -> bytes:
+    async def says(self, other: Node, words: bytes) -> bytes:
         shared = await self.connections.open(other.peer, self.peer, b"shop")
         shared.writer.write(words)
         said = await shared.reader.readexactly(len(words))

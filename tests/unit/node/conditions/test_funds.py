@@ -14,7 +14,7 @@ class Endpoint:
     def __init__(self) -> None:
         self.balance, self.price, self.asked, self.time_s = 0, 10, 0, 0.0
 
-    def current(self) -> "Endpoint":
+    def current(self) -> Endpoint:
         return self
 
     def monotonic_s(self) -> float:

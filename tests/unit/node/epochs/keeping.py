@@ -24,7 +24,7 @@ from veil.secrecy.placement.ports import EpochParts
 class FakeChild:
     """Stands for the evaluator's process."""
 
-    started: list["FakeChild"] = []
+    started: list[FakeChild] = []
     error: Exception | None = None
 
     def __init__(

@@ -60,7 +60,7 @@ class Scene:
             reachability=self.reachability[name],
         )
 
-    async def start(self) -> "Scene":
+    async def start(self) -> Scene:
         world = self.world
         await world.start()
         world.register(world.identity, name="home", addresses=("/ip4/10.0.0.1/tcp/4001", "/ip4/127.0.0.1/tcp/4001"))

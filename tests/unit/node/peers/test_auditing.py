@@ -37,7 +37,7 @@ class Scene:
         await self.cluster.all_bound(workload)
         return workload
 
-    async def __aenter__(self) -> "Scene":
+    async def __aenter__(self) -> Scene:
         await self.cluster.__aenter__()
         workload = await self.place()
         for member in self.cluster.members:

@@ -68,7 +68,7 @@ class Three:
     def site(self, number: int, identity: Identity) -> Site:
         return Site(self.directory / str(number), self.world, identity, number, self.open)
 
-    async def start(self) -> "Three":
+    async def start(self) -> Three:
         peers = [site.identity.peer_id for site in self.sites]
         for site in self.sites:
             await site.mesh.start()

@@ -40,7 +40,7 @@ LEASE_S = DEV.lease_s
 class Member:
     """One operator's node: its own view of chain and mesh, and down marks in a loop."""
 
-    def __init__(self, scene: "Scene", number: int) -> None:
+    def __init__(self, scene: Scene, number: int) -> None:
         self.scene = scene
         self.identity = Identity(Secret(bytes([number + 1]) * 32))
         self.peer = self.identity.peer_id
@@ -99,7 +99,7 @@ class Scene:
 
             member.chain.mark_down = counted  # type: ignore[method-assign]
 
-    async def __aenter__(self) -> "Scene":
+    async def __aenter__(self) -> Scene:
         admin = FakeChain(self.ledger, ADMIN)
         for member in self.members:
             proof = prove_possession(member.identity, member.chain.cluster, member.operator)

@@ -85,7 +85,7 @@ class Scene:
         self.home = Site(self.world, World(identity=self.world.identity))
         self.far = Site(self.world, World(identity=self.world.other))
 
-    async def start(self) -> "Scene":
+    async def start(self) -> Scene:
         world = self.world
         await world.start()
         for identity, operator in ((world.identity, OPERATOR), (world.other, VIEWER)):

@@ -79,7 +79,7 @@ class PlannedMathematics(ToyMathematics):
 class RenewingNode(SeatedDealer):
     """One node with its machine."""
 
-    def __init__(self, cluster: "RenewingCluster", name: str) -> None:
+    def __init__(self, cluster: RenewingCluster, name: str) -> None:
         unused: Any = None
         super().__init__(unused, len(cluster.nodes), IDENTITIES[name], cluster.directory / name, unused, unused, patience_s=40)
         self.table = self.cluster = cluster  # type: ignore[assignment]

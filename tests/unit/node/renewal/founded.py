@@ -42,7 +42,7 @@ class FoundedCluster(RenewingCluster):
         row = OrganisationRow(id=Address(name), key=Address(name), seat=peers(name)[0], joined=joined, witness=witness)
         self.world.write(lambda writer: writer.put_organisation_record(row))
 
-    def writes_of(self, node: RenewingNode) -> "SeatVotes":
+    def writes_of(self, node: RenewingNode) -> SeatVotes:
         return SeatVotes(self, node.peer)
 
 

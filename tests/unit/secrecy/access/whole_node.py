@@ -75,7 +75,7 @@ SIGNS: dict[Content, tuple[bytes, ...]] = {
 class Peer:
     """Another node, and the account of its operator."""
 
-    def __init__(self, whole: "Whole", *parties: Party, operator: Address | None = None, status: str = "Active") -> None:
+    def __init__(self, whole: Whole, *parties: Party, operator: Address | None = None, status: str = "Active") -> None:
         """``operator``: an account that never agreed to operate it."""
         self.identity, self.parties = Identity.generate(), frozenset({Party.READER, *parties})
         self.account = LocalSigner.generate().address

@@ -33,7 +33,7 @@ class Registry:
         self.chain = FakeChain(Ledger(OPERATOR), OPERATOR)
         self.count = count
 
-    async def publish(self) -> "Registry":
+    async def publish(self) -> Registry:
         for number in range(1, self.count + 1):
             await self.chain.publish_epoch(Epoch(number), Digest(bytes([number]) * 32), FAKE_PARTS)
         return self

@@ -71,7 +71,7 @@ def retry_after_s(header: str, now_s: float) -> float:
     """Returns how long ``Retry-After`` (seconds or a date) asks the client to wait; 0 if the header cannot be read."""
     try:
         return max(0.0, float(header) if header.strip().isdigit() else parsedate_to_datetime(header).timestamp() - now_s)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0.0
 
 

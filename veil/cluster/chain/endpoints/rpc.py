@@ -169,20 +169,20 @@ class Rpc:
         """Makes one call whose result may be null."""
         return (await self._answer(method, params)).optional(kind)
 
-    async def _answer(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
+    async def _answer(self, method: str, params: Sequence[Any]) -> RpcAnswer:
         for _ in range(LATEST_TRIES_MAX):
             answer = await self._alone(method, params)
             if not _lost_latest((method, params), answer):
                 break
         return answer
 
-    async def _alone(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
+    async def _alone(self, method: str, params: Sequence[Any]) -> RpcAnswer:
         reply = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
         if isinstance(reply, list):
             raise ChainUnavailable(f"{self.name}: several answers to one call", hint=NO_ENDPOINT_HINT)
         return RpcAnswer(self.name, reply, method)
 
-    async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+    async def batch(self, calls: Sequence[Call]) -> list[RpcAnswer]:
         """Makes several calls in one request; each answer is read on its own, as one may fail without the others.
 
         If one call fails because the endpoint has lost the latest state, all are repeated: callers compare the answers with each
@@ -194,7 +194,7 @@ class Rpc:
                 break
         return answers
 
-    async def _in_chunks(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+    async def _in_chunks(self, calls: Sequence[Call]) -> list[RpcAnswer]:
         answers: list[RpcAnswer] = []
         while len(answers) < len(calls):
             chunk = calls[len(answers) : len(answers) + self._at_once]
@@ -211,7 +211,7 @@ class Rpc:
                 self._at_once = min(self._at_once + 1, BATCH_MAX)
         return answers
 
-    async def _batch_call(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+    async def _batch_call(self, calls: Sequence[Call]) -> list[RpcAnswer]:
         """Sends one batch, and returns its answers. If it is refused as too long, returns the first ones and halves the next.
 
         Endpoints refuse with one error, with a list of one error (geth), with an error for each call, or by leaving answers out.
@@ -236,7 +236,7 @@ class Rpc:
         try:
             try:
                 status, headers, text = await self._exchange(data)
-            except (aiohttp.ServerDisconnectedError, ConnectionResetError):
+            except aiohttp.ServerDisconnectedError, ConnectionResetError:
                 # Endpoints close connections that were idle, perhaps in this moment.
                 status, headers, text = await self._exchange(data)
         except (TimeoutError, OSError, aiohttp.ClientError, RequestFailed) as error:
@@ -251,7 +251,7 @@ class Rpc:
         reply: list[_Response] | _Response | None
         try:
             reply = _ANY.decode(text)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             reply = None
         responses = reply if isinstance(reply, list) else [] if reply is None else [reply]
         errors = [response.error for response in responses if response.error is not None]
@@ -305,7 +305,7 @@ class Rpc:
             return response.status, response.headers, await response.read()
 
 
-def _lost_latest(call: Call, answer: "RpcAnswer") -> bool:
+def _lost_latest(call: Call, answer: RpcAnswer) -> bool:
     _, params = call
     return answer.is_behind and "latest" in params
 

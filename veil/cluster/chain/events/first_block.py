@@ -53,7 +53,7 @@ async def _ask(url: str, registry: Address, block: int) -> _Answer | None:
     endpoint = Endpoints([url], registry=registry)
     try:
         return await _ask_endpoint(endpoint, registry, block)
-    except (ChainUnavailable, HeadMismatch):
+    except ChainUnavailable, HeadMismatch:
         return None
     finally:
         await endpoint.close()

@@ -58,7 +58,7 @@ class _Ahead:
 
     after: int
     last: int
-    answer: "asyncio.Task[list[RpcAnswer]]"
+    answer: asyncio.Task[list[RpcAnswer]]
 
 
 class Ranges:

@@ -104,7 +104,7 @@ def _voter(log: RawLog) -> Address:
     return Address(to_checksum_address(log.topics[_VOTER_TOPIC][12:]))
 
 
-async def council_of(chain: RegistryChain) -> "Council | None":
+async def council_of(chain: RegistryChain) -> Council | None:
     """Returns the council, or None where an administrator runs the registry."""
     address = await chain.council()
     return None if address is None else Council(chain, address)

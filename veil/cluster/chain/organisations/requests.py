@@ -77,7 +77,7 @@ class JoinRequest:
         return (self.peer, self.account, self.proof, self.host.encode(), self.consent, self.signature)
 
     @classmethod
-    def of(cls, ticket: str, values: tuple[Any, ...]) -> "JoinRequest":
+    def of(cls, ticket: str, values: tuple[Any, ...]) -> JoinRequest:
         """Converts the values of the contract's struct to a request."""
         peer, account, proof, host, consent, signature = values
         text = host.decode("ascii", "replace")
@@ -95,11 +95,11 @@ class JoinRequest:
         return _TAG + abi_encode(_LAYOUT, (self.ticket, self.values))
 
     @classmethod
-    def from_bytes(cls, data: bytes) -> "JoinRequest":
+    def from_bytes(cls, data: bytes) -> JoinRequest:
         """Parses a request; ``data`` must be exactly its encoding. Raises Untrusted. The council checks its signatures."""
         try:
             request = cls.of(*abi_decode(_LAYOUT, data[len(_TAG) : REQUEST_MAX_BYTES]))
-        except (DecodingError, ValueError, OverflowError):
+        except DecodingError, ValueError, OverflowError:
             request = None
         if request is None or request.to_bytes() != data:
             raise Untrusted("these bytes are no request to join", hint="use the same release of Veil on both machines")

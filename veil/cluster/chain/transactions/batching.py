@@ -61,7 +61,7 @@ class Batcher(Generic[Question, Reply]):
             _give(self._waiting, [closed()] * len(self._waiting))
             raise
 
-    async def _ask_for(self, batch: "list[tuple[Question, asyncio.Future[Reply]]]") -> None:
+    async def _ask_for(self, batch: list[tuple[Question, asyncio.Future[Reply]]]) -> None:
         replies: Sequence[Reply | Exception] = [closed()] * len(batch)
         try:
             replies = await self._ask([question for question, _ in batch]) if batch else []
@@ -71,7 +71,7 @@ class Batcher(Generic[Question, Reply]):
             _give(batch, replies)
 
 
-def _give(batch: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: Sequence[Reply | Exception]) -> None:
+def _give(batch: Sequence[tuple[Question, asyncio.Future[Reply]]], replies: Sequence[Reply | Exception]) -> None:
     for (_, future), reply in zip(batch, replies, strict=True):
         if future.done():
             continue

@@ -48,7 +48,7 @@ class Fees(NamedTuple):
             return {"type": 0, "gasPrice": self.most}
         return {"type": 2, "maxFeePerGas": self.most, "maxPriorityFeePerGas": self.tip}
 
-    def times(self, factor: float) -> "Fees":
+    def times(self, factor: float) -> Fees:
         """Returns higher fees, each by one wei at least: geth replaces nothing whose tip stays 0."""
 
         def raised(wei: int) -> int:
@@ -56,10 +56,10 @@ class Fees(NamedTuple):
 
         return Fees(raised(self.most), None if self.tip is None else raised(self.tip))
 
-    def at_least(self, other: "Fees") -> "Fees":
+    def at_least(self, other: Fees) -> Fees:
         return Fees(max(self.most, other.most), None if self.tip is None else max(self.tip, other.tip or 0))
 
-    def at_most(self, wei: int) -> "Fees":
+    def at_most(self, wei: int) -> Fees:
         return Fees(min(self.most, wei), None if self.tip is None else min(self.tip, wei))
 
 

@@ -63,7 +63,7 @@ class Flight:
         """Returns the hashes of all versions, newest first."""
         return [bytes(keccak(raw)) for raw in reversed(self.versions)]
 
-    def replaced(self, by: "Flight") -> None:
+    def replaced(self, by: Flight) -> None:
         """Makes ``by`` the newest version."""
         self.transaction = by.transaction
         self.raw = by.raw

@@ -68,7 +68,7 @@ class Account:
     base_fee_wei: int
 
     @classmethod
-    async def read(cls, rpc: Rpc, address: Address, refused: Sequence[Flight]) -> "Account":
+    async def read(cls, rpc: Rpc, address: Address, refused: Sequence[Flight]) -> Account:
         """Asks the endpoint about the account. Raises ChainUnavailable."""
         used, free, balance, newest, *lookups = await rpc.batch(
             [

@@ -65,7 +65,7 @@ class Application:
 class _Place:
     """Says where one object's outcome will be: at ``index`` in the result of ``transaction``."""
 
-    transaction: "asyncio.Task[list[Generation | VeilError]]"
+    transaction: asyncio.Task[list[Generation | VeilError]]
     index: int
 
 

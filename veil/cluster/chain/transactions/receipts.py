@@ -33,7 +33,7 @@ class SentReceipt:
     logs: tuple[RawLog, ...]
 
     @classmethod
-    def of(cls, receipt: RpcReceipt) -> "SentReceipt":
+    def of(cls, receipt: RpcReceipt) -> SentReceipt:
         created_address = receipt.contract_address
         return cls(
             bytes.fromhex(receipt.transaction_hash[2:]),

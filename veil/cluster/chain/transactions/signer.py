@@ -49,11 +49,11 @@ class LocalSigner:
         return Account.from_key(self._key.to_bytes())
 
     @classmethod
-    def generate(cls) -> "LocalSigner":
+    def generate(cls) -> LocalSigner:
         return cls(Secret(os.urandom(32)))
 
     @classmethod
-    def load(cls, path: Path) -> "LocalSigner":
+    def load(cls, path: Path) -> LocalSigner:
         """Returns the key in ``path`` (64 hexadecimal digits, 0x allowed, readable by its owner only). Raises ConfigInvalid."""
         try:
             text = private_text(path).strip().removeprefix("0x")

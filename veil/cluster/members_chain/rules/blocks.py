@@ -78,7 +78,7 @@ def proposal_in(transactions: Sequence[bytes]) -> BlockProposal | None:
     try:
         (data,) = transactions
         proposal = msgspec.msgpack.decode(data, type=BlockProposal)
-    except (ValueError, msgspec.DecodeError, RecursionError):
+    except ValueError, msgspec.DecodeError, RecursionError:
         return None
     return proposal if proposal.to_bytes() == data else None
 
@@ -109,5 +109,5 @@ def _tip_wei(transaction: bytes, base_fee_wei: int) -> int:
     try:
         fields = rlp.decode(transaction[start:])
         return min(int.from_bytes(fields[tip_index]), int.from_bytes(fields[max_fee_index]) - base_fee_wei)
-    except (rlp.DecodingError, IndexError, TypeError, RecursionError):
+    except rlp.DecodingError, IndexError, TypeError, RecursionError:
         return 0

@@ -73,7 +73,7 @@ class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"
         return msgspec.msgpack.encode(fields)
 
     @classmethod
-    def from_bytes(cls, data: bytes) -> "Genesis":
+    def from_bytes(cls, data: bytes) -> Genesis:
         """Raises WireInvalid."""
         try:
             return msgspec.msgpack.decode(data, type=cls)

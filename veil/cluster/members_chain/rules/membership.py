@@ -31,7 +31,7 @@ class ChainMembership(msgspec.Struct, frozen=True):
     def powers(self) -> dict[bytes, int]:
         return powers_of(self.validators, self.machines)
 
-    def following(self, named: "ChainMembership", lost: Iterable[bytes], bars: ValidatorBars) -> "ChainMembership":
+    def following(self, named: ChainMembership, lost: Iterable[bytes], bars: ValidatorBars) -> ChainMembership:
         """Returns the next membership, from the one that the registry and the announcements have ``named`` after a block.
 
         ``lost`` has the validators' keys that the block removes for good, and ``bars`` replaces the present bars. A chain without
@@ -50,11 +50,11 @@ class ChainMembership(msgspec.Struct, frozen=True):
             _sorted(validators), _sorted(removed), _sorted(named.peers), _sorted(named.accounts), bars, machines
         )
 
-    def with_machines(self, machines: tuple[ValidatorMachine, ...]) -> "ChainMembership":
+    def with_machines(self, machines: tuple[ValidatorMachine, ...]) -> ChainMembership:
         """Returns the membership in which just these machines validate."""
         return msgspec.structs.replace(self, validators=_sorted(keys_in(machines)), machines=machines)
 
-    def powers_since(self, before: "ChainMembership") -> list[tuple[bytes, int]]:
+    def powers_since(self, before: ChainMembership) -> list[tuple[bytes, int]]:
         """Returns the validators whose power has changed, each with its new power."""
         old = before.powers
         new = self.powers

@@ -64,5 +64,5 @@ def disk_forecast(files: ChainFiles) -> DiskForecast:
 def _readings(files: ChainFiles) -> list[tuple[float, int]]:
     try:
         return msgspec.json.decode(files.free_space.read_bytes(), type=list[tuple[float, int]])
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return []

@@ -54,7 +54,7 @@ def read_verdict(path: Path) -> ChainVerdict | None:
     """Returns the service's verdict; None if there is none to read, as with the service of release 0.8.0."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=ChainVerdict)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return None
 
 

@@ -72,7 +72,7 @@ class Exchange:
         try:
             while await self._serve_one(wire):
                 pass
-        except (MeshUnavailable, WireInvalid):
+        except MeshUnavailable, WireInvalid:
             pass  # the peer went away or talks nonsense: either way the stream is over
         finally:
             self._served[wire.peer] -= 1

@@ -47,7 +47,7 @@ async def fetch(store: BlobStore, borrow: Borrow, digest: Digest, sources: Seque
         try:
             await _Attempt(borrow, digest, [peer]).run(store)
             return
-        except (DigestMismatch, NotFound):
+        except DigestMismatch, NotFound:
             continue
     others = [peer for peer in sources if peer not in together.gave]
     if not others:

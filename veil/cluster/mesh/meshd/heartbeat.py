@@ -148,14 +148,14 @@ class Heartbeat:
         except trio.WouldBlock:
             logger.debug("a peer does not read its SWIM frames; one was dropped")
 
-    async def _send_all(self, peer: PeerId, frames: "trio.MemoryReceiveChannel[SwimFrame]") -> None:
+    async def _send_all(self, peer: PeerId, frames: trio.MemoryReceiveChannel[SwimFrame]) -> None:
         async for frame in frames:
             if peer in self._wires and self._wires[peer].is_relayed and not self._host.is_relayed(peer):
                 del self._wires[peer]  # a direct connection has come; what is still on its way over the neighbour is read
             try:
                 with trio.fail_after(WRITE_TIMEOUT_S):
                     await (self._wires.get(peer) or await self._open(peer)).write(frame)
-            except (MeshUnavailable, DeadlineExceeded, trio.TooSlowError):
+            except MeshUnavailable, DeadlineExceeded, trio.TooSlowError:
                 await self._drop(peer)
         await self._drop(peer)
 
@@ -197,7 +197,7 @@ class Heartbeat:
                     data = await wire.read_frame(FRAME_MAX_BYTES)
                 self.carry_out(self.swim.receive(wire.peer, decode(data, SwimFrame), self.now_s()))
                 await trio.sleep(self._received.spend(wire.peer, max(FRAME_COST_BYTES, len(data))))
-        except (MeshUnavailable, WireInvalid, trio.TooSlowError):
+        except MeshUnavailable, WireInvalid, trio.TooSlowError:
             pass  # the peer went away, talks nonsense or dribbles
         finally:
             if self._wires.get(wire.peer) is wire:

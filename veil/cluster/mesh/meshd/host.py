@@ -126,7 +126,7 @@ class _HandshakeGate(ConnectionGate):
 class _ConnectionEvents(INotifee):
     """Tells the host when a peer's connection is made or ends."""
 
-    def __init__(self, host: "Host") -> None:
+    def __init__(self, host: Host) -> None:
         self._host = host
 
     async def connected(self, network: Any, conn: Any) -> None:
@@ -355,12 +355,12 @@ class Host:
         try:
             place, stream = await first_to_answer([parse_place(address)], away=not self.local)
             host = str(place.machine if place.is_tunnel else stream.socket.getpeername()[0])
-        except (ConfigInvalid, MeshUnavailable, OSError):
+        except ConfigInvalid, MeshUnavailable, OSError:
             return ""
         try:
             with trio.fail_after(HANDSHAKE_TIMEOUT_S), libp2p_errors(address):
                 await self._network.upgrader.upgrade_security(RawConnection(QuickTcp(stream), True), True, _id_of(peer))
-        except (MeshUnavailable, trio.TooSlowError):
+        except MeshUnavailable, trio.TooSlowError:
             return ""
         finally:
             await trio.aclose_forcefully(stream)

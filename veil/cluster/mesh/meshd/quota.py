@@ -28,7 +28,7 @@ class Quota:
             self._count(peer)
 
     @classmethod
-    def within(cls, store: BlobStore, limits: MeshLimits) -> "Quota":
+    def within(cls, store: BlobStore, limits: MeshLimits) -> Quota:
         """Returns a quota with the limits of the settings."""
         return cls(
             store,

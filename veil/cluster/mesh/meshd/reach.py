@@ -125,7 +125,7 @@ class Announcer:
                     answer = await wire.read_head(Reached)
                 finally:
                     await wire.reset()
-        except (MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError):
+        except MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError:
             return None
         tried = tuple(address for address in addresses if address in answer.tried)
         reached = tuple(address for address in tried if address in answer.reached)
@@ -140,7 +140,7 @@ class Announcer:
                 known = tuple(address for address in dict.fromkeys(asked) if address in registered)
                 await wire.write(await self._try(wire.peer, known))
                 await wire.close()
-        except (MeshUnavailable, WireInvalid, trio.TooSlowError):
+        except MeshUnavailable, WireInvalid, trio.TooSlowError:
             await wire.reset()
 
     async def _try(self, peer: PeerId, addresses: tuple[str, ...]) -> Reached:

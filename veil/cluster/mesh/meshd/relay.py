@@ -59,7 +59,7 @@ class Relay:
                 with trio.fail_after(ANSWER_TIMEOUT_S):
                     if await self._ask(neighbour, peer):
                         return
-            except (MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError):
+            except MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError:
                 continue  # a neighbour of an older version does not know the question
         raise MeshUnavailable(f"no neighbour is connected to {peer_id_text(peer)}")
 
@@ -100,7 +100,7 @@ class Relay:
                 await self._pass_on(wire, other)
             finally:
                 await other.reset()
-        except (MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError):
+        except MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError:
             pass  # the asker sees that its stream ends
         await wire.reset()
 
@@ -143,7 +143,7 @@ class Relay:
                     await wire.write(RelayAnswer(kind="circuit"))
                     await self._host.join(peer, wire, dialled=False)
                 return
-        except (MeshUnavailable, WireInvalid, trio.TooSlowError):
+        except MeshUnavailable, WireInvalid, trio.TooSlowError:
             pass
         await wire.reset()
 

@@ -94,7 +94,7 @@ class Transfer:
         try:
             while True:
                 await self._serve_one(wire)
-        except (MeshUnavailable, WireInvalid, LimitExceeded, DeadlineExceeded, OSError):
+        except MeshUnavailable, WireInvalid, LimitExceeded, DeadlineExceeded, OSError:
             pass  # the peer went away or talks nonsense, or the disk is full: the stream ends, and the peer sees that
         finally:
             self._served[wire.peer] -= 1

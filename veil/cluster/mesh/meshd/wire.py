@@ -27,7 +27,7 @@ def libp2p_errors(what: str) -> Iterator[None]:
     """Turns whatever libp2p raises into MeshUnavailable: its streams leak errors of every layer below, down to KeyError."""
     try:
         yield
-    except (VeilError, trio.TooSlowError):
+    except VeilError, trio.TooSlowError:
         raise
     except Exception as error:
         raise MeshUnavailable(f"{what}: {type(error).__name__} {error}".rstrip()) from error

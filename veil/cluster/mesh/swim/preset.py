@@ -40,7 +40,7 @@ class Preset:
         shortest_s = mult * max(1.0, math.log10(max(1, members))) * self.probe_interval_s
         return shortest_s, shortest_s * self.suspicion_max_mult
 
-    def towards(self, *, is_small: bool) -> "Preset":
+    def towards(self, *, is_small: bool) -> Preset:
         """Returns the times for one member. A small member's line may be slow and lose packets, wherever the others are."""
         return WAN if is_small else self
 

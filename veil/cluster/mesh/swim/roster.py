@@ -231,7 +231,7 @@ class Roster:
             if subject != self.me and not self._is_news(claim, author):
                 return None
             self._signatory.check(signed)
-        except (WireInvalid, SignatureInvalid):
+        except WireInvalid, SignatureInvalid:
             self.refused += 1
             return None
         return claim

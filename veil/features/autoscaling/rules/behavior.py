@@ -41,11 +41,11 @@ class ScalingHistory:
     Its size is unknown, so no policy allows another change within its period.
     """
 
-    def with_asked(self, replicas: int, now_s: float) -> "ScalingHistory":
+    def with_asked(self, replicas: int, now_s: float) -> ScalingHistory:
         """Returns the history after a look at which the metrics asked for ``replicas``."""
         return replace(self, asked=(*_within(self.asked, REMEMBERED_S, now_s), (now_s, replicas)))
 
-    def with_step(self, change: int, now_s: float) -> "ScalingHistory":
+    def with_step(self, change: int, now_s: float) -> ScalingHistory:
         """Returns the history after a change."""
         return replace(self, steps=(*_within(self.steps, REMEMBERED_S, now_s), (now_s, change)))
 

@@ -34,7 +34,7 @@ class GrowthBudget:
     at_s: float = 0.0
 
     @classmethod
-    def of(cls, statuses: Iterable[Obj], per_hour: int, now_s: float) -> "GrowthBudget":
+    def of(cls, statuses: Iterable[Obj], per_hour: int, now_s: float) -> GrowthBudget:
         """Returns the highest count that these statuses have; one that cannot be read counts nothing."""
         budgets = [cls(per_hour)]
         for status in statuses:
@@ -42,7 +42,7 @@ class GrowthBudget:
                 budgets.append(
                     cls(per_hour, float(status[FIELD]["used"]), datetime.fromisoformat(status[FIELD]["at"]).timestamp())
                 )
-            except (KeyError, TypeError, ValueError):
+            except KeyError, TypeError, ValueError:
                 continue
         return max(budgets, key=lambda budget: budget.used_at(now_s))
 
@@ -54,7 +54,7 @@ class GrowthBudget:
         """Returns how many replicas may be added now."""
         return max(0, floor(SHARE * self.per_hour * SAVED_HOURS - self.used_at(now_s)))
 
-    def spend(self, replicas: int, now_s: float) -> "GrowthBudget":
+    def spend(self, replicas: int, now_s: float) -> GrowthBudget:
         """Returns the budget after adding ``replicas``."""
         return GrowthBudget(self.per_hour, self.used_at(now_s) + replicas, now_s) if replicas > 0 else self
 

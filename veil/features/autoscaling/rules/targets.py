@@ -42,7 +42,7 @@ def target_of(autoscaler: Obj, others: Sequence[Obj], workload: Obj | None) -> S
     try:
         is_scaled = scales(autoscaler, workload)
         requests = _requests(workload["spec"]["template"])
-    except (AttributeError, InvalidInput, KeyError, TypeError):  # a writer can seal any template
+    except AttributeError, InvalidInput, KeyError, TypeError:  # a writer can seal any template
         return _missing(f"the template of {target_name} is not valid: apply it again")
     if not is_scaled:
         return _missing(f"{reference['name']} is no {reference['kind']} with a free number of replicas: correct scaleTargetRef")

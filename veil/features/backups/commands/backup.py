@@ -66,16 +66,16 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
         print_warning(text)
 
 
-def _size(copy: "Obj") -> str:
+def _size(copy: Obj) -> str:
     size_bytes = copy["sizeBytes"]
     return f"{size_bytes:,} B" if size_bytes < 2**20 else f"{size_bytes / 2**20:.1f} MiB"
 
 
-def _data(copy: "Obj") -> str:
+def _data(copy: Obj) -> str:
     return "empty" if not copy["sizeBytes"] else "nearly empty" if copy.get("emptied") else "present"
 
 
-def _warnings(report: "Obj") -> Iterator[str]:
+def _warnings(report: Obj) -> Iterator[str]:
     status = report["status"]
     yield from report["notes"]
     if status["failing"]:

@@ -87,7 +87,7 @@ def restore(
     click.echo("\n".join(map(printable, lines)) if output == "text" else dump(report, output))
 
 
-def _order_restore(client: "BlockingClient", where: str, name: str, at: str, *, yes: bool) -> "Obj":
+def _order_restore(client: BlockingClient, where: str, name: str, at: str, *, yes: bool) -> Obj:
     """Orders the restore, and asks the person at a terminal if the node has doubts."""
     from veil.client import backups
 
@@ -113,7 +113,7 @@ def _how_to_cancel(where: str, name: str) -> str:
     return f"To stop it: veil restore pvc/{name} --cancel" + ("" if where == "default" else f" -n {where}")
 
 
-def _ended(client: "BlockingClient", report: "Obj", check_time: Callable[[], None]) -> "Obj":
+def _ended(client: BlockingClient, report: Obj, check_time: Callable[[], None]) -> Obj:
     """Returns the report once its restore has ended."""
     from veil.client import backups
 
@@ -131,7 +131,7 @@ def _ended(client: "BlockingClient", report: "Obj", check_time: Callable[[], Non
     return report
 
 
-def _restored_lines(report: "Obj") -> list[str]:
+def _restored_lines(report: Obj) -> list[str]:
     """Returns what to print. Raises Refused unless the data was replaced."""
     order = report["status"]["restore"]
     if order["phase"] != "Restored":
@@ -144,7 +144,7 @@ def _restored_lines(report: "Obj") -> list[str]:
     return [*lines, "What was written after that time is not in it."]
 
 
-def _cancelled_lines(report: "Obj") -> list[str]:
+def _cancelled_lines(report: Obj) -> list[str]:
     """Returns what to print. Raises Refused unless the restore was stopped in time."""
     name = report["claim"]
     order = report["status"]["restore"]

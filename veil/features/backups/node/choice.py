@@ -109,7 +109,7 @@ def _time_s(text: str) -> float:
     try:
         at = datetime.fromisoformat(f"{text}T23:59:59" if len(text) == len("2026-12-24") else text)
         return at.replace(tzinfo=at.tzinfo or UTC).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise InvalidInput(
             f"{text!r} is neither a time nor a backup's ID", hint="write 2026-12-24 or 2026-12-24T03:00:00Z"
         ) from None

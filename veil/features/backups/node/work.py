@@ -74,7 +74,7 @@ class ClaimWork:
             )
         try:
             values = msgspec.json.decode(order.access, type=dict[str, str])
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             raise InvalidInput("the order names no repository") from None
         repository = parse_repository(values, order.claim.namespace, order.name)
         own = self._owns(object_id(order.claim.namespace, ""))

@@ -82,7 +82,7 @@ class RepositoryRelay:
         except BackupFailed as failure:
             self.failure = failure
             return
-        except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+        except OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError:
             return
         self.failure = None
         if self._tunnels:

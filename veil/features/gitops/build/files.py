@@ -27,7 +27,7 @@ class CommitFiles:
         self._bytes = 0
         self._used = 0
 
-    def beside(self, tree: Tree) -> "CommitFiles":
+    def beside(self, tree: Tree) -> CommitFiles:
         """Returns the files of another commit, which the same keys open."""
         return CommitFiles(tree, self._decrypt)
 

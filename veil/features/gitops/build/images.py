@@ -15,7 +15,7 @@ class ImageName(NamedTuple):
     digest: str
 
     @classmethod
-    def of(cls, text: str) -> "ImageName":
+    def of(cls, text: str) -> ImageName:
         rest, _, digest = text.partition("@")
         name, colon, tag = rest.rpartition(":")
         return cls(rest, "", digest) if not colon or "/" in tag else cls(name, tag, digest)

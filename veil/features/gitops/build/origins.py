@@ -65,7 +65,7 @@ class BuiltObject(Located):
     def begins(self) -> Origin:
         return Origin(self.file, self.line_of(()))
 
-    def each_draw(self, change: Callable[[Any], Any]) -> "BuiltObject":
+    def each_draw(self, change: Callable[[Any], Any]) -> BuiltObject:
         """Returns the object with ``change`` applied to both draws: to ``value``, and to ``twin`` if it has one."""
         return replace(self, value=change(self.value), twin=self.twin and change(self.twin))
 
@@ -81,12 +81,12 @@ class BuiltObject(Located):
         file, line = self.origin(path)
         return FieldError(path=path_text(path), message=message, file=file, line=line)
 
-    def put(self, path: Path, value: Any, origin: Origin) -> "BuiltObject":
+    def put(self, path: Path, value: Any, origin: Origin) -> BuiltObject:
         """Returns the object with ``value`` at ``path``, which ``origin`` wants there. Mappings on the way are made."""
         names = self.names | {self.name} if path == ("metadata", "name") else self.names
         return replace(self, value=_put(self.value, path, value), changed={**self.changed, path: origin}, names=names)
 
-    def become(self, value: dict[str, Any], origin: Origin, patch: Located | None = None) -> "BuiltObject":
+    def become(self, value: dict[str, Any], origin: Origin, patch: Located | None = None) -> BuiltObject:
         """Returns the object as a patch has made it. Its new parts are traced to ``patch``, or else to ``origin``."""
         changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, origin))
         names = self.names | {self.name}

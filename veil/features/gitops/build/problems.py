@@ -20,7 +20,7 @@ class Problems:
     def add(self, error: FieldError) -> None:
         self._errors.append(error)
 
-    def extend(self, others: "Problems", hint: str = "") -> None:
+    def extend(self, others: Problems, hint: str = "") -> None:
         self._errors += others._errors
         self._hints |= others._hints | {hint: None}
 

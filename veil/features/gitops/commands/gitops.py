@@ -159,7 +159,7 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
             )
 
 
-def _applying_source(client: "BlockingClient", source: dict[str, Any], namespace: str) -> str:
+def _applying_source(client: BlockingClient, source: dict[str, Any], namespace: str) -> str:
     """Returns the name of the GitSource that applies this one; empty when it was applied by hand."""
     from veil.client.kinds import GITSOURCES
     from veil.features.gitops.owner import owner_of
@@ -186,7 +186,7 @@ def _waiting_commit(source: dict[str, Any]) -> str:
 
 
 def _wait_until_handled(
-    client: "BlockingClient", source: dict[str, Any], requested_at: str, namespace: str, timeout_s: float
+    client: BlockingClient, source: dict[str, Any], requested_at: str, namespace: str, timeout_s: float
 ) -> dict[str, Any]:
     """Returns the source once its status answers the request. Raises DeadlineExceeded, NotFound."""
     from veil.client.kinds import GITSOURCES

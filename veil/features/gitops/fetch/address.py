@@ -60,7 +60,7 @@ class Remote(msgspec.Struct, frozen=True, kw_only=True):
         check_url(self.url)
 
     @classmethod
-    def of(cls, spec: dict[str, Any], hosts: Hosts = ANYWHERE) -> "Remote":
+    def of(cls, spec: dict[str, Any], hosts: Hosts = ANYWHERE) -> Remote:
         """Returns the repository that the spec of a GitSource names."""
         given = spec.get("credentials") or {}
         secrets = {name: Secret(given[name].encode()) for name in ("password", "token", "privateKey") if name in given}

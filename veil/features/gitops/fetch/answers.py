@@ -176,5 +176,5 @@ def _as_invalid_input(what: str) -> Iterator[None]:
     except VeilError as error:
         hint = error.hint.replace("imagePullSecrets, or VEIL_REGISTRY_CREDENTIALS", "secretRef")
         raise InvalidInput(f"{what} cannot be fetched: {error.message}", hint=hint) from None
-    except (ValueError, TimeoutError, re.error, msgspec.DecodeError):
+    except ValueError, TimeoutError, re.error, msgspec.DecodeError:
         raise InvalidInput(f"{what} cannot be fetched: no usable answer", hint="check the address and the ref") from None

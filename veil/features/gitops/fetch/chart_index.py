@@ -93,7 +93,7 @@ def parsed_index(text: bytes) -> ChartIndex:
             }
             for chart, entries in _pruned(text)["entries"].items()
         }
-    except (yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError):
+    except yaml.YAMLError, AttributeError, LookupError, TypeError, ValueError:
         raise InvalidInput("its index.yaml is no index of charts", hint="check the address of the chart repository") from None
 
 

@@ -92,7 +92,7 @@ class FetchFailure(msgspec.Struct, frozen=True):
     fields: list[FieldError]
 
     @classmethod
-    def of(cls, error: VeilError, remote: Remote) -> "FetchFailure":
+    def of(cls, error: VeilError, remote: Remote) -> FetchFailure:
         fields = error.errors if isinstance(error, ManifestInvalid) else []
         return cls(error.reason, redacted(error.message, remote.credentials), redacted(error.hint, remote.credentials), fields)
 

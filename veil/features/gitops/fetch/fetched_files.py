@@ -67,7 +67,7 @@ class FetchedFiles:
     def answer(self, question: str) -> Answer | None:
         try:
             digest, record = msgspec.json.decode(self._read(f"{question}.json") or b"", type=tuple[str, Answer])
-        except (msgspec.DecodeError, UnicodeError):
+        except msgspec.DecodeError, UnicodeError:
             return None
         content = self.content(digest)
         return None if content is None else msgspec.structs.replace(record, content=content)

@@ -189,7 +189,7 @@ async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[R
                 return cast(T, choice)
             process.stdin.write(request)
             return await _answered(await _section(remote, process.stdout), choose)
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             raise ssh.explained(remote, (await stderr_reader).decode(errors="replace")) from None
         finally:
             with contextlib.suppress(ProcessLookupError):
@@ -231,5 +231,5 @@ def _on_this_machine(remote: Remote) -> Refs:
             peeled = {name: peel_sha(repository.object_store, value)[1].id for name, value in refs.items()}
             tags = {name + PEELED: value for name, value in peeled.items() if value != refs[name]}
             return {name: value.decode() for name, value in (refs | tags).items()}
-    except (NotGitRepository, OSError, KeyError):
+    except NotGitRepository, OSError, KeyError:
         raise RepositoryNotFound(f"there is no repository in {remote.path}", hint="check the URL") from None

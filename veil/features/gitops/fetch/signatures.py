@@ -38,7 +38,7 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
             raise ConfigInvalid("verify names no key", hint="give public keys for ssh or gpg")
 
     @classmethod
-    def of(cls, verify: dict[str, Any]) -> "Policy":
+    def of(cls, verify: dict[str, Any]) -> Policy:
         """Returns the policy that the spec of a GitSource states."""
         return cls(mode=verify.get("mode", "Commit"), keys=tuple(verify["keys"]))
 

@@ -151,5 +151,5 @@ def _fingerprint(known_hosts: str, line: int) -> str:
     try:
         *_, kind, key = re.sub(r"^(@\S+\s+)?\S+\s+", "", known_hosts.splitlines()[line - 1]).split()[:2]
         return f"SHA256:{base64.b64encode(hashlib.sha256(base64.b64decode(key)).digest()).decode().rstrip('=')} ({kind})"
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return "unknown"

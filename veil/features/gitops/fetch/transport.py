@@ -95,7 +95,7 @@ def _fetch(
             if pack.tell():
                 pack.seek(0)
                 repository.object_store.add_thin_pack(pack.read, None)
-        except (VeilError, MemoryError):
+        except VeilError, MemoryError:
             raise
         except Exception as error:
             if isinstance(error, OSError) and not isinstance(error, ConnectionError):

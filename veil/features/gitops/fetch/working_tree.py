@@ -100,7 +100,7 @@ class WorkingTree:
     def target(self, path: str) -> str:
         try:
             real = (self.root / path).resolve(strict=True)
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             raise NotFound(f"there is no {path}") from None
         if not real.is_relative_to(self.root):
             raise _invalid(path, "is a link out of the repository")
@@ -109,7 +109,7 @@ class WorkingTree:
             raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository with another GitSource")
         return self.path_of(real)
 
-    def _kind(self, entry: "os.DirEntry[str]") -> EntryKind:
+    def _kind(self, entry: os.DirEntry[str]) -> EntryKind:
         if entry.is_symlink():
             return EntryKind.LINK
         if not entry.is_dir():

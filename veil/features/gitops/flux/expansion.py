@@ -68,7 +68,7 @@ class FluxExpansion:
         try:
             spec = spec_of(obj, FluxKustomizationSpec, [])
             return folder_of(spec) == self._folder and self._inputs.files_of(obj, spec.source_ref)[0] is self._inputs.files
-        except (InvalidInput, InputMissing):  # reported when it is followed
+        except InvalidInput, InputMissing:  # reported when it is followed
             return False
 
     def _add(self, objects: list[BuiltObject]) -> None:

@@ -26,7 +26,7 @@ def unpacked(archive: bytes) -> dict[str, bytes]:
                     )
                 if member.isfile() and (content := tar.extractfile(member)):
                     files[below("", member.name)] = content.read()
-    except (tarfile.TarError, OSError, EOFError, zlib.error):
+    except tarfile.TarError, OSError, EOFError, zlib.error:
         raise InvalidInput("what was fetched is no .tgz archive: check its address") from None
     return files
 

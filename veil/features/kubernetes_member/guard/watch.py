@@ -80,7 +80,7 @@ class LeaseGuard:
             await self._namespace.patch(LEASES, LEASE_NAME, change)
         except Conflict:
             return False
-        except (VeilError, asyncio.CancelledError):
+        except VeilError, asyncio.CancelledError:
             self._silence.unwritable()
             raise
         return True
@@ -96,7 +96,7 @@ class LeaseGuard:
                     return False
                 try:
                     await self._stop(resource, obj)
-                except (Conflict, NotFound):
+                except Conflict, NotFound:
                     is_done = False
                 except VeilError as error:
                     refusal = error

@@ -26,7 +26,7 @@ OVERLAP_S = 30
 
 
 class KubeletLogs(Protocol):
-    def __call__(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes, None]:
+    def __call__(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes]:
         """Yields a pod's log, each line with its time. Raises VeilError in words that may leave the node."""
         ...
 
@@ -50,7 +50,7 @@ class PodLog:
         self._view = view
         self._alive = alive
 
-    async def pieces(self) -> AsyncGenerator[bytes, None]:
+    async def pieces(self) -> AsyncGenerator[bytes]:
         """Yields what the container's last run wrote. Raises NotFound before its first run, and what ``read`` raises."""
         options = self._options
         pods = self._pods()
@@ -79,14 +79,14 @@ class PodLog:
         container = pods[-1].containers[self._options.container]
         return _Run(pods[-1].name, pods[-1].uid, container.run, container.running)
 
-    async def _once(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes, None]:
+    async def _once(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes]:
         lines = LogLines(timestamps=options.timestamps)
         async with contextlib.aclosing(self._read(pod, options)) as source:
             async for piece in source:
                 if text := lines.take(piece):
                     yield text
 
-    async def _follow(self) -> AsyncGenerator[bytes, None]:
+    async def _follow(self) -> AsyncGenerator[bytes]:
         options = self._options
         began_s = self._clock.now_s()
         lines = LogLines(timestamps=options.timestamps)
@@ -121,7 +121,7 @@ class PodLog:
         since_s = None if lines.last is None else max(0.0, self._clock.now_s() - lines.last[0].timestamp()) + OVERLAP_S
         return replace(original, tail_lines=None, since_s=since_s)
 
-    async def _until_replaced(self, run: _Run, options: LogOptions) -> AsyncGenerator[bytes, None]:
+    async def _until_replaced(self, run: _Run, options: LogOptions) -> AsyncGenerator[bytes]:
         async with contextlib.aclosing(self._read(run.pod, options)) as source:
             while (piece := await self._next(source, run)) is not None:
                 yield piece

@@ -59,7 +59,7 @@ class PodSessions:
             async for piece in pieces:
                 yield piece
 
-    async def _read_log(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes, None]:
+    async def _read_log(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes]:
         with without_details(NotFound("the log cannot be read on its node now", hint="try again; `veil why` shows its state")):
             async for piece in self._namespace.client.logs(
                 PODS,

@@ -82,7 +82,7 @@ class PlaceholderKeeper:
             for name, figures in ({} if is_paused else steps.add).items():
                 with suppress(AlreadyExists):
                     await self._namespace.create(PODS, placeholder_pod(name, figures, self._settings))
-        except (Forbidden, InvalidInput, NotFound, Conflict):  # their messages have the quota's figures
+        except Forbidden, InvalidInput, NotFound, Conflict:  # their messages have the quota's figures
             trouble = REFUSED
         # Between two placeholders that end there is none, or one that is starting.
         if trouble or now_s >= self._paused_until_s + ENDED_PAUSE_S:

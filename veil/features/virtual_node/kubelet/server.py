@@ -158,7 +158,7 @@ async def _read_request(reader: asyncio.StreamReader, writer: asyncio.StreamWrit
         method, target, _version = line.decode("ascii").split(" ")
         headers = http.client.parse_headers(io.BytesIO(rest))
         url = urlsplit(target)
-    except (ValueError, asyncio.LimitOverrunError, http.client.HTTPException):
+    except ValueError, asyncio.LimitOverrunError, http.client.HTTPException:
         return None
     query = parse_qsl(url.query, keep_blank_values=True)
     return _Request(method, url.path.strip("/").split("/"), query, headers, reader, writer) if method in ("GET", "POST") else None

@@ -273,7 +273,7 @@ class RemotePods:
         try:
             if (new := draft.pod()) != pod:
                 await self._cluster.client.update(PODS, new, subresource="status")
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return False
         for name in sorted(started_containers(new) - started_containers(pod)):
             await self._cluster.report(pod, "Started", f"Started container {name}", normal=True)

@@ -46,7 +46,7 @@ def text_of(secret: Obj | None, name: str) -> str:
     """Returns the Secret's content ``name``; empty for none, also where it was not written by Veil."""
     try:
         return base64.b64decode((secret or {})["spec"]["data"][name]).decode("ascii", "replace")
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return ""
 
 

@@ -181,7 +181,7 @@ def _add_routes(routes: dict[tuple[str, bool], list[SiteRoute]], wanted: Iterabl
 def _backend_port(service: Obj, namespace: str, find: Find) -> int:
     try:
         return _port(service["port"], find("Service", namespace, service["name"]), find("Workload", namespace, service["name"]))
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return 0  # nobody checked what it leads to
 
 

@@ -163,7 +163,7 @@ class Logs:
 
     async def read(
         self, instance: str, options: LogOptions, *, alive: Callable[[], bool] = lambda: True
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yields what the container's last run wrote, as far as files are kept: stdout, then stderr, each in its own order.
 
         With ``follow`` it goes on with what the container writes next, also after a restart.

@@ -105,7 +105,7 @@ class LogReader:
         except FileNotFoundError:
             return False
 
-    def _stamped(self, chunk: bytes, part: "_Part", now_s: float) -> Iterator[bytes]:
+    def _stamped(self, chunk: bytes, part: _Part, now_s: float) -> Iterator[bytes]:
         offset = part.offset - len(chunk)
         if part is self._parts[-1] and (not part.arrivals or part.arrivals[-1].end < part.offset):
             part.arrivals = load(self._path)

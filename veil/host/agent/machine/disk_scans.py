@@ -52,7 +52,7 @@ class DiskScans:
             key = min(self._due)
             try:
                 held_bytes = await self._look(key)
-            except (VeilError, OSError):
+            except VeilError, OSError:
                 held_bytes = UNCOUNTABLE
             self._due.discard(key)
             if held_bytes < UNCOUNTABLE:

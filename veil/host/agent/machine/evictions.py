@@ -284,7 +284,7 @@ async def _excess_use(runtime: Runtime, plan: InstancePlan, pressure: Pressure) 
     for planned in plan.everything:
         try:
             stats = await runtime.stats(planned.spec.id)
-        except (ContainerFailed, NotFound):  # it does not run
+        except ContainerFailed, NotFound:  # it does not run
             continue
         reserved_bytes = planned.spec.memory_bytes or planned.spec.memory_request_bytes
         taken += stats.pids if pressure is Pressure.PIDS else max(0, stats.memory_bytes - reserved_bytes)

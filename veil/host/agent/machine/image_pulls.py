@@ -54,7 +54,7 @@ class ImagePolicy(Protocol):
         ...
 
     def signature_refusal(
-        self, request: "ImageRequest", manifest: str, key: ReplicaKey, wake: Callable[[], None]
+        self, request: ImageRequest, manifest: str, key: ReplicaKey, wake: Callable[[], None]
     ) -> Refusal | None:
         """Returns why ``manifest`` lacks a signature that the Instance ``key`` needs here, or None.
 
@@ -72,7 +72,7 @@ class EveryImage:
         return None
 
     def signature_refusal(
-        self, request: "ImageRequest", manifest: str, key: ReplicaKey, wake: Callable[[], None]
+        self, request: ImageRequest, manifest: str, key: ReplicaKey, wake: Callable[[], None]
     ) -> Refusal | None:
         return None
 

@@ -78,7 +78,7 @@ class Measuring:
         """Returns a container's figures now; None if it has ended meanwhile."""
         try:
             stats = await self._runtime.stats(id)
-        except (NotFound, ContainerFailed):
+        except NotFound, ContainerFailed:
             return None
         return _Sample(self._clock.monotonic_s(), stats)
 

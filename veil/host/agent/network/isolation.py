@@ -46,7 +46,7 @@ def passing_blocks(root: Path) -> set[IPv4Network]:
     """Returns what the node with its networks in ``root`` has opened in other programs' firewalls."""
     try:
         return set(map(IPv4Network, (root / PASSING).read_text().split()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return set()
 
 

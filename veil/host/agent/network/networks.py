@@ -120,7 +120,7 @@ def networks_in(
     block: OwnBlock | None = None,
     tell: Callable[[Sequence[Attached]], None] = lambda attached: None,
     policies: Callable[[str], Policies] = lambda namespace: FREE,
-) -> "Networks":
+) -> Networks:
     """Returns the networks of one node, with rules of its own: several nodes can be on one machine.
 
     ``tell`` is called with the attached Instances before a new one starts. ``policies`` returns a namespace's current policies.
@@ -327,7 +327,7 @@ class Networks:
             if instance in self._awaiting_rules and not self.is_shared(instance):
                 try:
                     await self._isolate()
-                except (VeilError, OSError):
+                except VeilError, OSError:
                     if instance in self._unused:
                         self._forget(instance)
                         await asyncio.shield(self._give_up(network.home, network.ports, self._ways.links))
@@ -588,7 +588,7 @@ class Networks:
             path = self.home(instance) / RECORD
             try:
                 records[instance] = msgspec.json.decode(path.read_bytes(), type=_Record)
-            except (OSError, msgspec.DecodeError):
+            except OSError, msgspec.DecodeError:
                 continue  # killed before it was written: attached anew, or detached without it
         return records, {instance for instance in records if not self._is_made(self.home(instance) / NAMESPACE)}
 

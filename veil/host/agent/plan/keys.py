@@ -143,7 +143,7 @@ def owner_of(labels: Mapping[str, str], node: str) -> ReplicaKey | None:
     try:
         object_id = bytes.fromhex(labels[LABEL_OBJECT])
         return ReplicaKey(ObjectId(object_id), Generation(int(labels[LABEL_GENERATION])), int(labels[LABEL_REPLICA]))
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

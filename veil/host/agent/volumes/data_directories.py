@@ -31,7 +31,7 @@ class KeptData:
     here: frozenset[str] = frozenset()
     """The directories of the claims that are bound to this node."""
 
-    def besides(self, used: Iterable[Path]) -> "KeptData":
+    def besides(self, used: Iterable[Path]) -> KeptData:
         """Returns a copy that also keeps the directories that Instances use, even if their claims are gone."""
         paths = {f"{directory.parent.name}/{directory.name}" for directory in used}
         return replace(self, homes=self.homes | {path.partition("/")[0] for path in paths}, expired=self.expired - paths)

@@ -90,7 +90,7 @@ class TaskConsoles:
         self._open[id] = TaskConsole(self._home / id, logs, stdin=stdin, tty=tty)
         return self._open[id].files
 
-    def attach(self, tasks: Tasks, id: str) -> "AttachedSession":
+    def attach(self, tasks: Tasks, id: str) -> AttachedSession:
         """Raises ContainerFailed."""
         if id not in self._open or self._open[id].input is None:
             raise ContainerFailed("the container has no input", hint="`kubectl debug -it` adds one that has")

@@ -264,7 +264,7 @@ class ContainerdRuntime:
     async def import_image(self, name: str, archive: Path) -> str:
         return await self._images.load(name, archive)
 
-    async def images(self) -> "list[NamedImage]":
+    async def images(self) -> list[NamedImage]:
         return await self._images.list()
 
     async def image_bytes(self, name: str) -> int:
@@ -281,7 +281,7 @@ class ContainerdRuntime:
         async with self._locks[check_id(spec.id)]:
             try:
                 return await self._make(spec)
-            except (AlreadyExists, ImageUnavailable):
+            except AlreadyExists, ImageUnavailable:
                 with contextlib.suppress(NotFound):
                     return await self.state(spec.id)
                 raise

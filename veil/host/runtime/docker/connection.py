@@ -120,7 +120,7 @@ async def frames(stream: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIt
 def _error(code: int, text: bytes) -> NotFound | Conflict | ContainerFailed:
     try:
         message = str(json.loads(text).get("message", ""))
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         message = text.decode(errors="replace")
     message = message.strip()[:MESSAGE_MAX_CHARS] or f"HTTP {code}"
     if code == 404:

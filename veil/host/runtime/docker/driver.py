@@ -100,7 +100,7 @@ class DockerRuntime:
     async def import_image(self, name: str, archive: Path) -> str:
         return await self._images.load(name, archive)
 
-    async def images(self) -> "list[Image]":
+    async def images(self) -> list[Image]:
         return await self._images.list()
 
     async def image_bytes(self, name: str) -> int:

@@ -56,7 +56,7 @@ class DockerSession:
             return None
         try:
             return await anext(self._output)
-        except (StopAsyncIteration, ConnectionError, asyncio.IncompleteReadError):
+        except StopAsyncIteration, ConnectionError, asyncio.IncompleteReadError:
             self._output_over.set()
             return None
 

@@ -26,7 +26,7 @@ class LayoutSource:
         self._tar: tarfile.TarFile | None = None
         self._lock = asyncio.Lock()
 
-    async def __aenter__(self) -> "LayoutSource":
+    async def __aenter__(self) -> LayoutSource:
         try:
             self._tar = await asyncio.to_thread(_open_indexed, self._archive)
         except (OSError, tarfile.TarError) as error:

@@ -30,7 +30,7 @@ class LayoutWriter:
         self._tar = tarfile.open(fileobj=file, mode="w")  # noqa: SIM115
         self._written: set[str] = set()
 
-    def __enter__(self) -> "LayoutWriter":
+    def __enter__(self) -> LayoutWriter:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:

@@ -68,7 +68,7 @@ class NamespaceImages:
         try:
             with (self._blobs / digest.hex()).open("rb") as file:
                 return os.pread(file.fileno(), count, offset)
-        except (OSError, OverflowError):
+        except OSError, OverflowError:
             return None
 
     async def load(self, name: str, source: ImageSource, on_bytes: Callable[[int, int], None]) -> NamespaceImage:

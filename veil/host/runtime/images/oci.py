@@ -109,7 +109,7 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
     return replace(_manifest(document, raw, media_type, name), indexes=tuple(indexes))
 
 
-async def verified(source: ImageSource, blob: Descriptor) -> AsyncGenerator[bytes, None]:
+async def verified(source: ImageSource, blob: Descriptor) -> AsyncGenerator[bytes]:
     """Yields a blob in pieces, and no more than its size. Raises DigestMismatch at the end if size or digest is wrong."""
     if blob.data:
         yield blob.data
@@ -205,7 +205,7 @@ def _descriptor(value: Any, name: str, max_bytes: int) -> Descriptor:
         if _DIGEST.fullmatch(digest) and isinstance(size, int) and 0 <= size <= max_bytes:
             return Descriptor(str(value.get("mediaType") or ""), digest, size, _embedded(value.get("data"), digest, size))
         other = _OTHER_DIGEST.fullmatch(digest)
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         other = None
     if other and other[1] != "sha256":
         raise ImageUnavailable(f"image {name}: its digests are {other[1]}", hint="build the image with sha256, which Veil checks")
@@ -216,7 +216,7 @@ def _embedded(text: Any, digest: str, size: int) -> bytes:
     """Returns the content that a descriptor embeds; empty if it is missing or wrong, so that the caller fetches it."""
     try:
         data = base64.b64decode(text or "", validate=True)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return b""
     return data if len(data) == size and sha256(data) == digest else b""
 

@@ -122,7 +122,7 @@ class RegistrySource:
         self._authorization = ""
         self._requests = Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S)
 
-    async def __aenter__(self) -> "RegistrySource":
+    async def __aenter__(self) -> RegistrySource:
         check_registry(self._reference)
         return self
 
@@ -225,7 +225,7 @@ class RegistrySource:
             except Forbidden as error:
                 raise self._forbidden(error) from error
 
-    async def _blob_from(self, descriptor: Descriptor, offset: int) -> AsyncGenerator[bytes, None]:
+    async def _blob_from(self, descriptor: Descriptor, offset: int) -> AsyncGenerator[bytes]:
         """Yields a blob from ``offset`` on. If the registry ignores the range and sends all of it, the beginning is skipped."""
         headers = {"Range": f"bytes={offset}-"} if offset else {}
         async with self._ask("GET", f"/v2/{self._repository}/blobs/{descriptor.digest}", headers) as response:
@@ -408,7 +408,7 @@ async def _read_error_text(response: ServerAnswer) -> str:
     """Returns the registry's own error message after a colon; empty unless the body has the form of the specification."""
     try:
         (first, *_) = (await response.decode(_Errors, max_bytes=ANSWER_MAX_BYTES)).errors
-    except (ValueError, LimitExceeded, WireInvalid, RequestFailed, TimeoutError):
+    except ValueError, LimitExceeded, WireInvalid, RequestFailed, TimeoutError:
         return ""
     text = " ".join(str(first.message or first.code or "").split())
     return f": {text[:ERROR_TEXT_MAX_CHARS]}" if text else ""

@@ -29,7 +29,7 @@ class Leases:
         self._directory = directory
         self._subnet = subnet
 
-    def within(self, subnet: IPv4Network) -> "Leases":
+    def within(self, subnet: IPv4Network) -> Leases:
         """Returns leases of another subnet in the same files, so that either frees what the other gave."""
         return Leases(self._directory, subnet)
 

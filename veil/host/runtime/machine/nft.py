@@ -106,7 +106,7 @@ def may_have_table(name: str) -> bool:
     try:
         with _netfilter() as kernel:
             return name in _tables(kernel)
-    except (ContainerFailed, NotFound):
+    except ContainerFailed, NotFound:
         return True
 
 

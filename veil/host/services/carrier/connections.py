@@ -83,7 +83,7 @@ class Connections:
                 if self.is_away(peer) and not was_away:
                     raise ConnectionError("its machine has just stopped answering")
                 return await _ask(await self._connect(peer), asked, source)
-        except (TimeoutError, DeadlineExceeded):
+        except TimeoutError, DeadlineExceeded:
             self._lose(peer)
             raise TimeoutError(NO_ANSWER) from None
 

@@ -166,7 +166,7 @@ class _Flow:
     used_s: float
     is_refused: bool = False
     """True if the flow leads nowhere. The carrier remembers that, so as not to look it up for each datagram."""
-    lane: "_Lane | None" = None
+    lane: _Lane | None = None
     waiting: list[bytes] = field(default_factory=list)
 
 

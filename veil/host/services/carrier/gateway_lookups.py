@@ -122,7 +122,7 @@ class _GatewayNames(Names):
             return True
         try:
             return not asker.own and self._is_closed(dns.reversename.to_address(name))
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             return False
 
     def _is_closed(self, address: str) -> bool:

@@ -103,7 +103,7 @@ async def accepts(host: str, port: int) -> bool:
         (await dial(host, port)).close()
     except ConnectionResetError:
         return True
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return False
     return True
 

@@ -154,7 +154,7 @@ async def _connect(shared: Stream, end: PodEnd, port: int) -> bool:
     """Relays between ``shared`` and an Instance. True if both have ended in order."""
     try:
         program = await dial_pod(end, port, INSTANCE_S)
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         shared.writer.write(NOBODY)
         return False
     shared.writer.write(YES)

@@ -182,7 +182,7 @@ def _reversed(name: dns.name.Name) -> str:
     """Returns the address whose name is asked for; empty if ``name`` stands for none."""
     try:
         return dns.reversename.to_address(name)
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         return ""
 
 

@@ -174,7 +174,7 @@ class TunnelServer:
         try:
             service = MemberService(request.match_info["service"])
             self._streams[token] = _Stream(*await self._connect(service, network), TIMINGS[service], forget)
-        except (OSError, KeyError, ValueError):
+        except OSError, KeyError, ValueError:
             return _answer(NOT_LISTENING, HTTPStatus.SERVICE_UNAVAILABLE)
         finally:
             if token not in self._streams:

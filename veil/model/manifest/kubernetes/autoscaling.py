@@ -56,7 +56,7 @@ def ours_of_v1(autoscaler: Obj) -> Obj:
 def _parse_v2_fields(text: object) -> Obj:
     try:
         fields = json.loads(str(text))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return {name: fields[name] for name in _OF_V2 if name in fields} if isinstance(fields, dict) else {}
 

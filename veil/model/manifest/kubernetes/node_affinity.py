@@ -36,7 +36,7 @@ def choice_of(affinity: Any) -> NodeChoice | None:
             expression["operator"] == "In" and len(expression.get("values", ())) == 1 for expression in terms[0]
         ):
             return NodeChoice({expression["key"]: expression["values"][0] for expression in terms[0]}, [])
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         return None
     return NodeChoice({}, [{"matchExpressions": term} for term in terms]) if terms else None
 

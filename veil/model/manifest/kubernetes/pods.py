@@ -100,12 +100,12 @@ class IgnoredFields:
         return msgspec.json.encode(parts, order="sorted").decode() if parts else ""
 
     @classmethod
-    def read(cls, text: str, own: str) -> "IgnoredFields":
+    def read(cls, text: str, own: str) -> IgnoredFields:
         """Reads the annotation. Users can write annotations, so a malformed one counts as absent."""
         kept = cls()
         try:
             parts = msgspec.json.decode(text or "{}", type=dict[str, dict[str, Any]])
-        except (msgspec.DecodeError, TypeError):
+        except msgspec.DecodeError, TypeError:
             return kept
         kept.own = parts.get(own, {})
         kept.metadata = parts.get("metadata", {})

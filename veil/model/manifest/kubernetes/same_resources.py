@@ -37,7 +37,7 @@ def _bare(template: Obj) -> Obj | None:
     """Returns the template without resources and empty texts; None for a malformed one, which a writer can store."""
     try:
         return _plain(with_resources(template, {}))
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return None
 
 

@@ -50,7 +50,7 @@ class OwnPods(NamedTuple):
         try:
             asked = [*(selector.get("matchLabels") or {}).items(), *map(_label_in, selector.get("matchExpressions") or ())]
             return bool(selector) and all(self._have_label(name, value) for name, value in asked)
-        except (KeyError, TypeError, ValueError, AttributeError):
+        except KeyError, TypeError, ValueError, AttributeError:
             return False
 
     def are_found_by(self, selector: Any) -> bool:
@@ -61,7 +61,7 @@ class OwnPods(NamedTuple):
             has_all = all(self._have_label(name, value) for name, value in (selector.get("matchLabels") or {}).items())
             expressions = selector.get("matchExpressions") or ()
             return is_known and has_all and all(expression_holds(expression, labels) for expression in expressions)
-        except (KeyError, TypeError, AttributeError):
+        except KeyError, TypeError, AttributeError:
             return False
 
     def _have_label(self, name: str, value: object) -> bool:

@@ -115,7 +115,7 @@ def _volume(claim: object) -> Obj:
         size = claim_spec.pop("resources")["requests"]["storage"]
         other_fields = {name: value for name, value in claim_spec.items() if name not in FIELDS}
         return {"name": claim["metadata"]["name"], "claim": {"size": size, **other_fields}}  # type: ignore[index]
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return {"claim": claim}
 
 

@@ -18,7 +18,7 @@ MESSAGE_MAX_CHARS = 300
 """How much of a format parser's error message is repeated."""
 
 
-def schema_errors(obj: dict[str, Any], kind: str) -> "list[ValidationError]":
+def schema_errors(obj: dict[str, Any], kind: str) -> list[ValidationError]:
     """Returns every error, in the library's own form; none for a valid object."""
     return list(_validator_class()(schema(kind)).iter_errors(obj))
 

@@ -52,7 +52,7 @@ class Located:
             path = path[:-1]
         return self.lines.get(path, 0)
 
-    def listed(self) -> "list[Located]":
+    def listed(self) -> list[Located]:
         """Returns the items of a list, as tools write several objects into one; anything else is one object.
 
         The items of ``kind: List`` have any kind; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.

@@ -27,15 +27,15 @@ class Amounts(NamedTuple):
     disk: float = 0.0
 
     @classmethod
-    def of(cls, figures: Figures) -> "Amounts":
+    def of(cls, figures: Figures) -> Amounts:
         return cls(figures.cpu_milli / 1000, figures.memory_bytes / 2**30, figures.gpu_count, figures.disk_bytes / 2**30)
 
     @classmethod
-    def unpack(cls, packed: bytes) -> "Amounts":
+    def unpack(cls, packed: bytes) -> Amounts:
         return cls(*_PACKED.unpack(packed))
 
     @classmethod
-    def received(cls, packed: bytes) -> "Amounts":
+    def received(cls, packed: bytes) -> Amounts:
         """Unpacks what another node has sent. Raises WireInvalid."""
         amounts = cls.unpack(packed)
         if not all(0 <= amount <= AMOUNT_MAX for amount in amounts):
@@ -43,27 +43,27 @@ class Amounts(NamedTuple):
         return amounts
 
     @classmethod
-    def total(cls, several: Iterable["Amounts"]) -> "Amounts":
+    def total(cls, several: Iterable[Amounts]) -> Amounts:
         return cls(*map(sum, zip(*several, strict=True)))
 
     @classmethod
-    def largest(cls, several: Iterable["Amounts"]) -> "Amounts":
+    def largest(cls, several: Iterable[Amounts]) -> Amounts:
         """Returns the most of each resource."""
         return cls(*map(max, zip(*several, strict=True)))
 
     def pack(self) -> bytes:
         return _PACKED.pack(*self)
 
-    def plus(self, other: "Amounts") -> "Amounts":
+    def plus(self, other: Amounts) -> Amounts:
         return Amounts.total((self, other))
 
-    def beyond(self, other: "Amounts") -> "Amounts":
+    def beyond(self, other: Amounts) -> Amounts:
         return Amounts(*(max(0.0, own - theirs) for own, theirs in zip(self, other, strict=True)))
 
-    def at_most(self, other: "Amounts") -> "Amounts":
+    def at_most(self, other: Amounts) -> Amounts:
         return Amounts(*map(min, self, other))
 
-    def times(self, factor: float) -> "Amounts":
+    def times(self, factor: float) -> Amounts:
         return Amounts(*(amount * factor for amount in self))
 
 

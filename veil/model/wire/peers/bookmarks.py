@@ -15,5 +15,5 @@ class Bookmark(Message, frozen=True, tag="veil/bookmark.1"):
     """When the node was last reset, or 0. Each reset is later than every bookmark that the node knows."""
     number: UInt
 
-    def is_after(self, other: "Bookmark") -> bool:
+    def is_after(self, other: Bookmark) -> bool:
         return (self.reset_s, self.number) > (other.reset_s, other.number)

@@ -66,7 +66,7 @@ class StatusAcks(Message, frozen=True, tag="veil/status-acks.1"):
     """For each entry in the batch's order, the place of its answer in ``distinct``."""
 
     @classmethod
-    def of(cls, acks: Sequence[StatusAck]) -> "StatusAcks":
+    def of(cls, acks: Sequence[StatusAck]) -> StatusAcks:
         distinct = tuple(dict.fromkeys(acks))
         return cls(distinct=distinct, places=bytes(map(distinct.index, acks)))
 

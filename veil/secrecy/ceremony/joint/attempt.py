@@ -34,7 +34,7 @@ class SignedHeader:
     """What the step asks for: digests of payloads, a coin, or seeds."""
     signed: Signed
 
-    def same_as(self, other: "SignedHeader") -> bool:
+    def same_as(self, other: SignedHeader) -> bool:
         """True if both headers state the same. Signatures are not compared, because a signer can make many for one statement."""
         return self.signed.body == other.signed.body
 

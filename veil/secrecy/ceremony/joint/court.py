@@ -160,7 +160,7 @@ class CeremonyCourt:
 
     async def _statements(
         self, run: int, players: Sequence[RunPlayer], parts: list[bytes] | None
-    ) -> AsyncGenerator[tuple[CeremonyStep, list[tuple[bytes, ...]]], None]:
+    ) -> AsyncGenerator[tuple[CeremonyStep, list[tuple[bytes, ...]]]]:
         """Yields each step of a run with what each player has to say in it. Adds their parts to ``parts``, if that is given."""
         for turn in range(self.mathematics.turns):
             due = [digests_of(player.send(turn), self.attempt.dealers) for player in players]

@@ -165,7 +165,7 @@ def forget_abandoned(directory: Path, *, older_than_s: float) -> bool:
             return False
         with files.locked():
             files.discard()
-    except (FileNotFoundError, Conflict):
+    except FileNotFoundError, Conflict:
         return False
     return True
 

@@ -127,7 +127,7 @@ async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, 
         await dealer.deal()
     except CheatProven as proven:
         raise await _convict(site, files, transcript, proven, task.names) from None
-    except (DealersMissing, DealerLeft):
+    except DealersMissing, DealerLeft:
         await record_stop(files, transcript, AttemptPosts(site, transcript.attempt))
         raise
     except CeremonyEnded:

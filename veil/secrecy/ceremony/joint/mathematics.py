@@ -84,7 +84,7 @@ class JointMathematics:
     """Every run has these terms, with its own context."""
 
     @classmethod
-    def of(cls, plan: CeremonyPlan, encoding: Encoding, keys: tuple[bytes, ...], dealers: int) -> "JointMathematics":
+    def of(cls, plan: CeremonyPlan, encoding: Encoding, keys: tuple[bytes, ...], dealers: int) -> JointMathematics:
         """``keys`` are the members' sealing keys."""
         layout = KeyLayout.of(keyset.specification(plan.parameters, keyset.security_of(plan.circuits)))
         terms = RunTerms(

@@ -105,7 +105,7 @@ class DealersMeeting:
         except Unavailable:
             self._troubles[peer] = UNREACHABLE
             return
-        except (LimitExceeded, Untrusted):
+        except LimitExceeded, Untrusted:
             greeting = None
             self._troubles[peer] = "its hello is too large, malformed, not signed by it, or of another version of Veil"
         else:

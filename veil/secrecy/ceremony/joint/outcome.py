@@ -59,7 +59,7 @@ def _epoch_digest_in(directory: Path) -> bytes:
     """Returns the digest of the epoch in a directory, or nothing."""
     try:
         return bytes.fromhex((directory / EPOCH_FILE).read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""
 
 

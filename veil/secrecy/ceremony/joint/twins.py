@@ -54,7 +54,7 @@ class TwinDealer(BoundDealer):
                 parts = await self._parts(players)
             with self.site.progress.step("its keys tried on the known question"):
                 return await self._try_keys(players, parts)
-        except (_TwinsDiffer, MessageInvalid):  # the latter takes two cheats
+        except _TwinsDiffer, MessageInvalid:  # the latter takes two cheats
             return None
 
     async def _play(self, turn: int, players: Mapping[int, RunPlayer]) -> None:

@@ -50,30 +50,30 @@ class Numbers:
     def __len__(self) -> int:
         return len(self.rows)
 
-    def __getitem__(self, places: slice) -> "Numbers":
+    def __getitem__(self, places: slice) -> Numbers:
         return self._with(self.rows[places])
 
-    def __neg__(self) -> "Numbers":
+    def __neg__(self) -> Numbers:
         return self._with(-self.rows)
 
-    def __add__(self, other: "Numbers | Integers") -> "Numbers":
+    def __add__(self, other: Numbers | Integers) -> Numbers:
         return self._with(self.rows + other.rows) if isinstance(other, Numbers) else self._moved(_words(other, STEP))
 
-    def __sub__(self, other: "Numbers | Integers") -> "Numbers":
+    def __sub__(self, other: Numbers | Integers) -> Numbers:
         return self + -other
 
-    def __mul__(self, factor: int) -> "Numbers":
+    def __mul__(self, factor: int) -> Numbers:
         return self._with(self.rows * _words(factor, 1))
 
-    def __matmul__(self, weights: npt.NDArray[np.bool_]) -> "Numbers":
+    def __matmul__(self, weights: npt.NDArray[np.bool_]) -> Numbers:
         """Returns a sum for each column, of the places that are set in it."""
         return self._with(np.stack([self.rows[column].sum(axis=0) for column in weights.T]))
 
-    def sum(self) -> "Numbers":
+    def sum(self) -> Numbers:
         """Returns the sum, as a vector of one."""
         return self._with(self.rows.sum(axis=0, keepdims=True))
 
-    def look_up(self, function: Callable[[Any], Any], *, signed: bool = False, step: int = STEP) -> "Numbers":
+    def look_up(self, function: Callable[[Any], Any], *, signed: bool = False, step: int = STEP) -> Numbers:
         """Returns ``function`` of the numbers 0 to 15, or -8 to 7 if ``signed``, in units of ``step``.
 
         It takes one look-up a place. ``function`` takes and gives numpy arrays.
@@ -82,7 +82,7 @@ class Numbers:
         entries = _words(function(np.arange(least, least + VALUES)), step)
         return self._with(self.keys.look_up((self - least).rows, entries))
 
-    def at_most(self, limit: int, *, weight: int = 1) -> "Numbers":
+    def at_most(self, limit: int, *, weight: int = 1) -> Numbers:
         """Returns ``weight`` for ``limit`` and the 15 numbers below it, and 0 for the 16 above. It takes one look-up a place.
 
         The result is one of these two whatever the ciphertext holds.
@@ -90,15 +90,15 @@ class Numbers:
         halves = self.look_up(lambda value: np.where(value <= limit, weight, -weight), step=STEP // 2)
         return halves._moved(_words(weight, STEP // 2))
 
-    def capped(self, most: int) -> "Numbers":
+    def capped(self, most: int) -> Numbers:
         """Returns the number, or ``most`` where that is less. It takes one look-up a place, and numbers 0 to 15 only."""
         return self.look_up(lambda value: np.minimum(value, most))
 
-    def constant(self, number: int) -> "Numbers":
+    def constant(self, number: int) -> Numbers:
         """Returns a public number, as a vector of one."""
         return self._with(np.zeros_like(self.rows[:1])) + number
 
-    def drawn(self, count: int, *, below: int) -> "Numbers":
+    def drawn(self, count: int, *, below: int) -> Numbers:
         """Returns ``count`` uniform numbers from 0 to ``below`` - 1, which is 1 or 3. It takes one look-up for each.
 
         A hash of these ciphertexts is read as further ciphertexts. So every evaluator gets the same numbers, and it takes the
@@ -109,14 +109,14 @@ class Numbers:
         centred = random_phases.look_up(lambda value: 2 * (value * below // VALUES) - (below - 1), step=STEP // 2)
         return centred._moved(_words(below - 1, STEP // 2))
 
-    def quietened(self) -> "Numbers":
+    def quietened(self) -> Numbers:
         """Returns the same output bits with far less noise, under the outputs' key. It takes one wide look-up a place."""
         return self._with(self.keys.look_up(self.rows, _words(np.arange(2), OUTPUT_STEP), wide=True))
 
-    def _with(self, rows: Rows) -> "Numbers":
+    def _with(self, rows: Rows) -> Numbers:
         return Numbers(rows, self.keys)
 
-    def _moved(self, words: Rows) -> "Numbers":
+    def _moved(self, words: Rows) -> Numbers:
         rows = self.rows.copy()
         rows[:, -1] += words
         return self._with(rows)

@@ -47,7 +47,7 @@ class KeyShare:
         return Secret(header + values + b"".join(self.pairwise[other] for other in _others(self.member, self.members)))
 
     @classmethod
-    def from_secret(cls, secret: Secret) -> "KeyShare":
+    def from_secret(cls, secret: Secret) -> KeyShare:
         """Reads a packed share. Raises CiphertextInvalid unless it is a share of this version."""
         data = secret.reveal()
         if len(data) < _HEADER.size:

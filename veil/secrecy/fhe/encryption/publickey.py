@@ -78,7 +78,7 @@ class PublicKey:
         return header + self.b.astype("<u8").tobytes() + square
 
     @classmethod
-    def from_bytes(cls, data: bytes) -> "PublicKey":
+    def from_bytes(cls, data: bytes) -> PublicKey:
         """Reads a key. Raises CiphertextInvalid unless ``data`` is a key of this version with usable parameters."""
         if len(data) not in _SIZES.values():
             raise CiphertextInvalid(f"a public key of {len(data)} bytes", hint="fetch the epoch's public key again")

@@ -75,7 +75,7 @@ def selecting(slots: tuple[int, ...]) -> Table:
     return (ring.monomials(slots, vectors.DIMENSION) % PHASES).astype(np.uint8)
 
 
-def selector(key: PublicKey, demand: bytes) -> "Selector | TableSelector":
+def selector(key: PublicKey, demand: bytes) -> Selector | TableSelector:
     """Returns the selector of a demand vector in either form.
 
     Raises CiphertextInvalid as :func:`veil.secrecy.fhe.encryption.vectors.check_asked` does.

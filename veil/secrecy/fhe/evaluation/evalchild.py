@@ -58,7 +58,7 @@ class EvalChild:
         threads: int | None = None,
         keys_directory: Path | None = None,
         engine: EngineChoice = "kernel",
-    ) -> "EvalChild":
+    ) -> EvalChild:
         """Starts a child with the epoch's material and waits for its known answer. Raises FheUnavailable, DeadlineExceeded."""
         settings = EvaldSettings(
             memory_limit_bytes=memory_limit_bytes,

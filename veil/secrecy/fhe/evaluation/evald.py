@@ -116,7 +116,7 @@ def main() -> int:
     return 0
 
 
-def _prepare(settings: EvaldSettings) -> Callable[[EpochMaterial], "EpochCircuits"]:
+def _prepare(settings: EvaldSettings) -> Callable[[EpochMaterial], EpochCircuits]:
     """Opens every file that evaluations need. Returns the function that makes an epoch's circuits. Raises FheUnavailable."""
     import numpy.fft  # noqa: F401 (numpy would import it at its first use)
 
@@ -131,7 +131,7 @@ def _prepare(settings: EvaldSettings) -> Callable[[EpochMaterial], "EpochCircuit
     return partial(EpochCircuits, engines=load_engines(settings.engine), files=files, threads=settings.threads)
 
 
-def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[bytes]) -> tuple[float, list[bytes]]:
+def _serve(evaluations: EpochCircuits, question: EvaldRequest, blobs: list[bytes]) -> tuple[float, list[bytes]]:
     """Does what is asked, and returns the seconds that it took with the answer's blobs."""
     if question.keys is None:
         vectors = iter(blobs[1:])

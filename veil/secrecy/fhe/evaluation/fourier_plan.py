@@ -40,7 +40,7 @@ class _Counter:
         self._readings = 0
         self._now_ns = 10**12
 
-    def read(self, _clock: int, time: "ctypes._Pointer[ctypes.c_int64]") -> int:
+    def read(self, _clock: int, time: ctypes._Pointer[ctypes.c_int64]) -> int:
         measurement, is_end = divmod(self._readings, 2)
         self._readings += 1
         if is_end:
@@ -49,7 +49,7 @@ class _Counter:
         return 0
 
 
-def _shipped_sincos(angle: float, sine: "ctypes._Pointer[ctypes.c_double]", cosine: "ctypes._Pointer[ctypes.c_double]") -> None:
+def _shipped_sincos(angle: float, sine: ctypes._Pointer[ctypes.c_double], cosine: ctypes._Pointer[ctypes.c_double]) -> None:
     """Replaces ``sincos`` with the roots that come with Veil. Concrete asks for the angles pi k / 2048 below a right angle."""
     cosine[0], sine[0] = roots().of_twist[round(angle / (math.pi / 2) * COUNT)]
 

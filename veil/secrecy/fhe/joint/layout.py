@@ -43,7 +43,7 @@ class KeyLayout:
     """The public key's noise has this standard deviation, as a fraction of the torus."""
 
     @classmethod
-    def of(cls, client: bytes) -> "KeyLayout":
+    def of(cls, client: bytes) -> KeyLayout:
         """Reads a client specification of this release (:func:`veil.secrecy.fhe.circuits.keyset.specification`)."""
         keyset = json.loads(client)["keyset"]
         inputs, outputs = (values.lwe(gates[0])["encryption"] for gates in values.gates(client))

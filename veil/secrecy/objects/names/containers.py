@@ -20,7 +20,7 @@ def by_name(resources: Resources, template: Mapping[str, Any]) -> Resources:
     """Reverses :func:`by_position`. Names stay as they are, and so do positions that a malformed template lacks."""
     try:
         return _rename_containers(resources, _names(template)) if "#0" in resources.containers else resources
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return resources
 
 

@@ -43,7 +43,7 @@ class KeyFiles:
         for path in self._folder.glob("*.key") if self._folder else ():
             try:
                 kept = msgspec.json.decode(identity.open(path.read_bytes()), type=KeptKey)
-            except (OSError, Untrusted, msgspec.DecodeError):
+            except OSError, Untrusted, msgspec.DecodeError:
                 log.warning("%s is damaged: the node asks for that key again", path)
             else:
                 self.kept[kept.namespace, kept.key.fingerprint] = kept

@@ -145,7 +145,7 @@ class NameKeys:
         try:
             part = await self._contents.sealed_part(space, Digest(space.steering.sealed_key))
             return open_part(part, key.secret) == homes.life and set(homes.peers) <= {home for home, _ in part.homes}
-        except (Unavailable, Untrusted):
+        except Unavailable, Untrusted:
             return False
 
     # getting
@@ -194,7 +194,7 @@ class NameKeys:
         try:
             readers = members.keys() & await self._contents.readers(space, Digest(space.steering.sealed_key))
             may_return = bool(readers)
-        except (Unavailable, Untrusted):
+        except Unavailable, Untrusted:
             readers = set()
             may_return = True
         others = {peer for peer in members if self._access.knows_names(peer, namespace)} - readers

@@ -114,6 +114,6 @@ def _has_member_statement(exclusion: Exclusion, local: Local, committee: tuple[b
         return False
     try:
         statement = open_signed(exclusion.word, local.cluster, Withheld)
-    except (SignatureInvalid, WireInvalid):
+    except SignatureInvalid, WireInvalid:
         return False
     return (statement.round, statement.reason) == (exclusion.round, exclusion.reason) and exclusion.peer in statement.peers

@@ -110,7 +110,7 @@ class CommitteeMember:
             return []
         try:
             reading = self._pads.read(parts, signer, telemetry.vector)
-        except (CiphertextInvalid, WireInvalid):
+        except CiphertextInvalid, WireInvalid:
             log.warning("malformed telemetry from %s", signer.hex()[:16])
             return []
         self._signed_telemetry[signer, round] = signed

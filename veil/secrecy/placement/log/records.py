@@ -27,7 +27,7 @@ def is_of_other_round(transcript: Transcript, leaf: Leaf, cluster: ClusterId) ->
     """True if the transcript has a valid opening that is not the leaf's. An audit reports an invalid one."""
     try:
         return not is_opening_of(read_opening(transcript.open, cluster), leaf)
-    except (SignatureInvalid, WireInvalid):
+    except SignatureInvalid, WireInvalid:
         return False
 
 
@@ -40,5 +40,5 @@ def is_takeover_of(takeover: Signed, leaf: Leaf, cluster: ClusterId) -> bool:
     """True if the leaf names this takeover or home offer, and both are about one workload."""
     try:
         return transcript_of(takeover) == leaf.transcript and is_opening_of(read_takeover(takeover, cluster)[1], leaf)
-    except (SignatureInvalid, WireInvalid):
+    except SignatureInvalid, WireInvalid:
         return False

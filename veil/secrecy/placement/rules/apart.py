@@ -109,7 +109,7 @@ class Tally:
         eligible_peers: Collection[PeerId],
         held: Counts,
         strangers: Collection[PeerId] = (),
-    ) -> "Tally":
+    ) -> Tally:
         """Returns the tally of a workload whose replicas are ``held``.
 
         Only the eligible nodes, ``eligible_peers``, make domains: an organisation that has left is not the emptiest for ever. A
@@ -122,7 +122,7 @@ class Tally:
         return cls(domain_rules, strangers)
 
     @property
-    def strict(self) -> "Tally":
+    def strict(self) -> Tally:
         """Returns the tally without the preferred rules that leave nodes out."""
         return replace(self, rules=[entry for entry in self.rules if not (entry.rule.preferred and entry.narrows)])
 

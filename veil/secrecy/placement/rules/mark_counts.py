@@ -59,7 +59,7 @@ class PlacementProgress:
     saw_all: bool = False
     """True once fewer nodes showed a mark than were asked for: every node that fits has had its turn."""
 
-    def after(self, answers: OfferAnswers, marks: int) -> "PlacementProgress":
+    def after(self, answers: OfferAnswers, marks: int) -> PlacementProgress:
         """Returns the progress after a decision that asked for ``marks`` and left replicas."""
         refused = self.refused | answers.refused
         if not answers.taken and not answers.refused:
@@ -72,7 +72,7 @@ class PlacementProgress:
         saw_all = self.saw_all or len(answers.shown) < marks
         return replace(self, decisions=self.decisions + 1, taken=taken, refused=refused, expected=expected, saw_all=saw_all)
 
-    def after_none_fits(self) -> "PlacementProgress":
+    def after_none_fits(self) -> PlacementProgress:
         """Returns the progress after a decision in which no node fits: one mark is enough to find out whether that changes."""
         return replace(self, decisions=self.decisions + 1, widened=0, expected=1)
 

@@ -204,7 +204,7 @@ class Candidate:
         try:
             opened = read_opening(commitment.opened, self.local.cluster)
             commits = read_commits(self.local, opened, inputs)
-        except (SignatureInvalid, WireInvalid):
+        except SignatureInvalid, WireInvalid:
             return []
         parts = self.local.parts_of(opened.epoch)
         if commits.get(self.local.peer) != commitment.telemetry.digest or parts is None:
@@ -316,7 +316,7 @@ class Candidate:
         """Opens this node's mark. It needs no memory of the round, so a node that restarted since its commitment answers too."""
         try:
             opened = read_opening(boxes.open, self.local.cluster, by=sender)
-        except (SignatureInvalid, WireInvalid):
+        except SignatureInvalid, WireInvalid:
             return []
         parts = self.local.parts_of(opened.epoch)
         if parts is None or not parts.key_epoch.seals_marks or not self._is_for_us(sender, opened):
@@ -334,7 +334,7 @@ class Candidate:
         """Waits for the key shares, unless there is a reason to decline at once; a repeated offer gets the same answer."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
-        except (SignatureInvalid, WireInvalid):
+        except SignatureInvalid, WireInvalid:
             return []
         round = RoundId(opened.round)
         if not self._is_for_us(sender, opened) or not set(offer.replicas) <= set(opened.replicas):

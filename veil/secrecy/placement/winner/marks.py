@@ -124,5 +124,5 @@ def _open_valid_partials(parts: EpochParts, name: MarkName, partials: dict[int, 
             return open_mark(parts, name, partials)
         except PartialInvalid as error:
             del partials[error.member]
-        except (FheUnavailable, Untrusted):
+        except FheUnavailable, Untrusted:
             return None

@@ -58,7 +58,7 @@ class WaitingOffers:
         """Returns the fetch of the offer's demand; None if that is here or not needed, or if the offer is invalid."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
-        except (SignatureInvalid, WireInvalid):
+        except SignatureInvalid, WireInvalid:
             return None
         parts = self.local.parts_of(opened.epoch)
         demand = Digest(opened.demand)

@@ -72,10 +72,10 @@ class Two:
     def require_checked(self) -> None:
         pass
 
-    def current(self) -> "Named":
+    def current(self) -> Named:
         return self.used
 
-    def leave(self, rpc: "Named", complaint: str, *, lied: bool = False) -> bool:
+    def leave(self, rpc: Named, complaint: str, *, lied: bool = False) -> bool:
         self.used = self.good
         return True
 

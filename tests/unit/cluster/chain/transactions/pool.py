@@ -30,7 +30,7 @@ class Pooled:
     data: bytes
 
     @classmethod
-    def of(cls, raw: bytes) -> "Pooled":
+    def of(cls, raw: bytes) -> Pooled:
         fields = rlp.decode(raw[1:])
         nonce, tip, most, gas = (int.from_bytes(one, "big") for one in fields[1:5])
         return cls("0x" + keccak(raw).hex(), nonce, tip, most, gas, fields[7])

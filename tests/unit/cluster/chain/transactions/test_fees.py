@@ -50,7 +50,7 @@ async def start(pool: GethPool, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
         await sender.close()
 
 
-async def sent(sender: Sender, data: bytes, gas: int | None = None) -> "asyncio.Task[Any]":
+async def sent(sender: Sender, data: bytes, gas: int | None = None) -> asyncio.Task[Any]:
     """Returns once the pool has the transaction."""
     left = asyncio.Event()
     sending = asyncio.create_task(sender.send(NOBODY, data, gas=gas, left=left.set))

@@ -41,7 +41,7 @@ BLOCK_S = 1.5
 class PooledChain:
     """Mines a machine's transaction after BLOCK_S, or with the first block after the standstill that catches it."""
 
-    def __init__(self, machine: "Machine") -> None:
+    def __init__(self, machine: Machine) -> None:
         self._machine, self._chain = machine, machine.node.chain
         self.object_state = self._chain.object_state
         self.apply_object = partial(self._send, self._chain.apply_object)

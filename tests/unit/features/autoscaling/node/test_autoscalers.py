@@ -63,7 +63,7 @@ class Homes:
             for store, statuses in zip(self.stores, self.statuses, strict=True)
         ]
 
-    async def start(self) -> "Homes":
+    async def start(self) -> Homes:
         await self.world.start()
         await self.world.namespace(*(mesh.peer_id for mesh in self.meshes))
         for index in (0, 1):

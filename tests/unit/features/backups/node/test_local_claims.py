@@ -81,7 +81,7 @@ class DataNode:
         self.desired = desired_instances([bound], self.world.projection, caught_up=True, node=LocalNode(HERE))
         return self.desired[bound.key].has_claims
 
-    async def open_exec(self, key: object, container: str, command: object, *, tty: bool) -> "DataNode":
+    async def open_exec(self, key: object, container: str, command: object, *, tty: bool) -> DataNode:
         self.events.append(f"hook in {container}")
         return self
 

@@ -38,7 +38,7 @@ def say(served: FakeNode, status: str, reason: str, message: str = "", **more: A
 
 
 async def answered(
-    served: FakeNode, watches: CommandWatches, running: "asyncio.Task[Ran]", status: str, reason: str, message: str
+    served: FakeNode, watches: CommandWatches, running: asyncio.Task[Ran], status: str, reason: str, message: str
 ) -> Ran:
     """What `reconcile` gives once the controller has handled its request."""
     await until(lambda: watches.begun)

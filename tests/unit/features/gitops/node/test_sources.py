@@ -66,7 +66,7 @@ class Scene:
     def _turned(self, index: int) -> None:
         self.turns[index] += 1
 
-    async def start(self) -> "Scene":
+    async def start(self) -> Scene:
         await self.world.start()
         self.peers = [self.world.identity.peer_id, self.world.other.peer_id]
         await self.world.namespace(*self.peers)

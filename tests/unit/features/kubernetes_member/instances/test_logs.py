@@ -39,7 +39,7 @@ class _Kubelets:
         self.is_alive = True
         self.got = b""
 
-    async def read(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes, None]:
+    async def read(self, pod: str, options: LogOptions) -> AsyncGenerator[bytes]:
         if self.is_away:
             raise NotFound("away")
         lines = self.written[pod]

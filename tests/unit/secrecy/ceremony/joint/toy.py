@@ -38,7 +38,7 @@ class ToyMathematics:
         if message == INVALID or len(message) != self.message_bytes(turn, sender, receiver):
             raise MessageInvalid(sender, "an invalid point")
 
-    async def player(self, context: bytes, dealer: int, seed: bytes) -> "ToyPlayer":
+    async def player(self, context: bytes, dealer: int, seed: bytes) -> ToyPlayer:
         if context not in self.runs:
             self.runs.append(context)
         return ToyPlayer(self, self.runs.index(context), dealer, sha256(context + seed))

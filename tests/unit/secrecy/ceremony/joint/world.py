@@ -41,7 +41,7 @@ COMMITTEE = Committee(
 DRAWING_WRITES = 4
 """The first writes make three directories and the file of seeds, which is not in its place before the last of them."""
 
-ACTING: ContextVar["SeatedDealer"] = ContextVar("ACTING")
+ACTING: ContextVar[SeatedDealer] = ContextVar("ACTING")
 """The dealer whose command the running task belongs to."""
 
 
@@ -71,7 +71,7 @@ class ToyChain:
 class SeatedDealer:
     """One dealer's machine: its post, its terminal and its directory."""
 
-    table: "DealersTable"
+    table: DealersTable
     number: int
     identity: Identity
     directory: Path

@@ -28,31 +28,31 @@ class Phases:
     lies: Iterator[int]
     looked_up: list[int]
 
-    def _with(self, values: Sequence[int | None]) -> "Phases":
+    def _with(self, values: Sequence[int | None]) -> Phases:
         return Phases([LIAR if value is LIAR else value % (2 * VALUES) for value in values], self.lies, self.looked_up)
 
     def __len__(self) -> int:
         return len(self.values)
 
-    def __getitem__(self, places: slice) -> "Phases":
+    def __getitem__(self, places: slice) -> Phases:
         return self._with(self.values[places])
 
-    def __add__(self, other: "Phases | int") -> "Phases":
+    def __add__(self, other: Phases | int) -> Phases:
         (added,) = other.values if isinstance(other, Phases) else (other,)
         return self._with([LIAR if value is LIAR else value + added for value in self.values])
 
-    def __neg__(self) -> "Phases":
+    def __neg__(self) -> Phases:
         return self._with([-value for value in self.values])
 
-    def sum(self) -> "Phases":
+    def sum(self) -> Phases:
         return self._with([sum(self.values)])
 
-    def at_most(self, limit: int, *, weight: int = 1) -> "Phases":
+    def at_most(self, limit: int, *, weight: int = 1) -> Phases:
         self.looked_up.append(len(self))
         bits = [next(self.lies) if value is LIAR else (value % VALUES <= limit) == (value < VALUES) for value in self.values]
         return self._with([weight * bit for bit in bits])
 
-    def capped(self, most: int) -> "Phases":
+    def capped(self, most: int) -> Phases:
         self.looked_up.append(len(self))
         assert max(self.values) < VALUES
         return self._with([min(value, most) for value in self.values])

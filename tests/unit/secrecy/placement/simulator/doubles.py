@@ -140,8 +140,8 @@ class MemoryRounds:
         if spent.round not in self.spent:
             self.decided.update((spent.epoch, candidate) for candidate in spent.telemetry)
             for named in (spent.telemetry, spent.pads):
-                for candidate, digest in named.items():
-                    self.users.setdefault(digest, (candidate, spent.round))
+                for candidate, used in named.items():
+                    self.users.setdefault(used, (candidate, spent.round))
         known, quorums = self.spent.setdefault(spent.round, (purpose, [quorum]))
         if known != purpose:
             return False

@@ -92,7 +92,7 @@ def stored_in(secret: Obj) -> StoredHooks:
                 by_event[event].append(DescribedObject(sent, sent, written_as=written_as))
         for described in by_event.values():
             described.sort(key=lambda hook: (hook.obj["kind"], hooks.wave_of(hook.obj), hook.obj["metadata"]["name"]))
-    except (KeyError, TypeError, ValueError, AttributeError, msgspec.DecodeError):
+    except KeyError, TypeError, ValueError, AttributeError, msgspec.DecodeError:
         raise InvalidInput("this node cannot read the delete hooks") from None
     return StoredHooks(unit, objects, by_event)
 

@@ -204,7 +204,7 @@ class ContainerdImages:
             self._given_to_all.add((full_name, digest))
         return digest
 
-    async def list(self) -> "list[NamedImage]":
+    async def list(self) -> list[NamedImage]:
         records = (await self._connection.call("images", "List")).images
         return [NamedImage(name=image.name, pulled=LABEL_PULLED in image.labels, digests=_digests(image)) for image in records]
 

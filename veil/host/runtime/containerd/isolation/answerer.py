@@ -165,7 +165,7 @@ class Keeper:
         peer.settimeout(PATIENCE_S)
         try:
             peer.connect(self._address)
-        except (FileNotFoundError, ConnectionRefusedError):
+        except FileNotFoundError, ConnectionRefusedError:
             self.hold_server(_listen(self._address))
             peer.connect(self._address)
         self._start_answerer()
@@ -250,7 +250,7 @@ class Answerer:
                     greeting.start()
                     greetings = [greeting, *(earlier for earlier in greetings if earlier.is_alive())]
                 _start(self._home, KEEPER, self._server.fileno())
-            except (OSError, RuntimeError, subprocess.SubprocessError):  # the machine is out of files or processes
+            except OSError, RuntimeError, subprocess.SubprocessError:  # the machine is out of files or processes
                 time.sleep(TICK_S)
         for greeting in greetings:
             greeting.join(PATIENCE_S)
@@ -402,7 +402,7 @@ class HeldCalls(Calls):
         uptime = struct.pack("q", int(time.clock_gettime(time.CLOCK_BOOTTIME)))
         try:
             self._write_memory(id, pid, address, uptime + (self._directory / "sysinfo").read_bytes())
-        except (OSError, OverflowError):
+        except OSError, OverflowError:
             self._respond(id, error=errno.EFAULT)
         else:
             self._respond(id)

@@ -71,7 +71,7 @@ class Load:
     def is_idle(self) -> bool:
         return max(self.averages) < _LEAST_SHOWN_LOAD
 
-    def later(self, cpu_s: float, at_s: float, kernel_s: float = 0.0) -> "Load":
+    def later(self, cpu_s: float, at_s: float, kernel_s: float = 0.0) -> Load:
         passed_s = max(at_s - self.at_s, 1e-3)
         busy = max(0.0, cpu_s - self.cpu_s) / passed_s
         faded = [math.exp(-passed_s / span_s) for span_s in _AVERAGED_S]

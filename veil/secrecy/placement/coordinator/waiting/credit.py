@@ -29,7 +29,7 @@ class Credit:
 
     paid_s: float = float("-inf")
 
-    def after(self, decisions: int, settings: PlacementSettings, now_s: float) -> "Credit":
+    def after(self, decisions: int, settings: PlacementSettings, now_s: float) -> Credit:
         """Returns the credit after so many more decisions."""
         return Credit(max(self.paid_s, now_s) + decisions * _price_s(settings))
 

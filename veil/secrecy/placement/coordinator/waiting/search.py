@@ -35,12 +35,12 @@ class RoomSearch:
     is_retry: bool = False
     """True if an earlier attempt has found every node full."""
 
-    def after_full(self, asked: Collection[PeerId], sought: Collection[PeerId]) -> "RoomSearch":
+    def after_full(self, asked: Collection[PeerId], sought: Collection[PeerId]) -> RoomSearch:
         """Returns the search after a decision that found no room on the nodes ``asked``."""
         full = self.full.union(asked)
         return replace(self, full=full, slices=self.slices + 1, is_complete=full.issuperset(sought))
 
-    def for_next_attempt(self) -> "RoomSearch":
+    def for_next_attempt(self) -> RoomSearch:
         """Returns the search for the attempt after a pause."""
         return RoomSearch(draw=self.draw, is_retry=self.is_retry or self.is_complete)
 
