@@ -22,7 +22,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -211,7 +211,7 @@ def run(wanted: int, seed: int) -> Found:
             found = asyncio.run(slipping(Path(directory), node, server, wanted, seed))
             workloads = [f"w{number}" for number in range(WORKLOADS)]
             narrowed = {f"ns{number}": policies(workloads, 81) for number in range(NAMESPACES)}
-            return Found(**asdict(found) | {"load_ms": load_ms({}), "load_narrowed_ms": load_ms(narrowed)})
+            return replace(found, load_ms=load_ms({}), load_narrowed_ms=load_ms(narrowed))
 
 
 def main() -> None:

@@ -26,7 +26,7 @@ from pathlib import Path
 import msgspec
 import psutil
 
-from bench.pythons import python_of
+from tests.pythons import python_of
 from veil.cli.dev_cluster.layout import Layout
 from veil.cli.dev_cluster.status import status_of
 from veil.client.api import ApiClient

@@ -20,8 +20,6 @@ PIN = """coincurve==21.0.0 \\
 """
 """The hashes are those of the wheels for Linux, on x86-64 and on arm64."""
 
-PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
-
 
 def for_stable_abi(wheel: Path) -> Path:
     """Writes the wheel with the new tag beside the given one, and returns it."""
@@ -45,7 +43,13 @@ def _digest(data: bytes) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
 
 
-def main() -> int:
+def _pip(*arguments: str) -> None:
+    command = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", *arguments]
+    if code := subprocess.call(command):  # noqa: TID251 - Veil is not installed yet
+        sys.exit(code)
+
+
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
     parser.add_argument("--platform", action="append", default=[], help="another machine's, as for pip")
     asked, options = parser.parse_known_args()
@@ -53,11 +57,10 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         (pin := Path(scratch, "pin.txt")).write_text(PIN)
         wanted = ["--python-version=3.13", "--only-binary=:all:", *platforms, "--no-deps", "--require-hashes", "-r", str(pin)]
-        if code := subprocess.call([*PIP, "download", "--dest", scratch, *wanted]):
-            return code
+        _pip("download", "--dest", scratch, *wanted)
         (wheel,) = Path(scratch).glob("*.whl")
-        return subprocess.call([*PIP, "install", "--no-deps", "--no-index", *platforms, *options, for_stable_abi(wheel)])
+        _pip("install", "--no-deps", "--no-index", *platforms, *options, str(for_stable_abi(wheel)))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -13,8 +13,8 @@ import psutil
 from msgspec.structs import replace
 
 from bench.mesh.wires import Wire
-from bench.pythons import python_of
 from tests.doubles.ports import free_port
+from tests.pythons import python_of
 from veil.base.identity import Identity
 from veil.base.types import Generation
 from veil.cluster.chain.client import RegistryChain

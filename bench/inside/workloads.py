@@ -18,7 +18,7 @@ _SIDE += "exec httpd -f -p 8080 -h /shared"
 def objects(seed: int) -> list[Obj]:
     """Returns all objects. ``seed`` chooses the texts that are expanded."""
     pod, ending = _pod(seed), {"restartPolicy": "Never"}
-    alone = pod | {"containers": pod["containers"][:1], "initContainers": []}
+    alone: Obj = pod | {"containers": pod["containers"][:1], "initContainers": []}
     named = {"hostname": "chosen", "subdomain": "sub", "setHostnameAsFQDN": True, "shareProcessNamespace": True}
     named["hostAliases"] = [{"ip": "127.0.0.9", "hostnames": ["one", "two.example"]}]
     indexed = {"completionMode": "Indexed", "completions": 2, "parallelism": 2}

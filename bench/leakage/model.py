@@ -326,4 +326,4 @@ def _truths(cluster: Cluster, about: int, count: int) -> list[tuple[int, int]]:
     row, column = np.divmod(cells, cluster.steps)
     order = np.lexsort((column, row) if about == 0 else (row, column))
     at = np.searchsorted(np.cumsum(cluster.prior.ravel()[order]), (np.arange(count) + 0.5) / count)
-    return [divmod(int(order[min(index, len(order) - 1)]), cluster.steps) for index in at]
+    return [divmod(int(order[min(int(index), len(order) - 1)]), cluster.steps) for index in at]

@@ -85,7 +85,7 @@ def hidden(cluster: Cluster, percent: int, party: Watcher, targets: int) -> Floa
 def _really_free(cluster: Cluster, percent: int) -> Floats:
     """(samples, steps): how likely each step of free memory is, given a node's size and what it offers."""
     widths = np.maximum(cluster.memory_sizes * percent / 100, 1)
-    below = (cluster.edges[MEMORY][1:] - cluster.free[MEMORY][:, None]) / widths[:, None]
+    below: Floats = (cluster.edges[MEMORY][1:] - cluster.free[MEMORY][:, None]) / widths[:, None]
     return np.diff(below.clip(0, 1), prepend=0, append=1)
 
 

@@ -40,7 +40,7 @@ def measure_replicas(past: History, seed: int) -> dict[Naming, ReplicasLoss]:
         loss = 100 * (1 - placed.accepted / exact)
         by_seed = np.array([loss[seeds == one].mean() for one in np.unique(seeds)])
         error = float(by_seed.std(ddof=1) / np.sqrt(len(by_seed)))
-        usual, most = np.percentile(placed.decisions, [95, 100], method="higher").tolist()
+        usual, most = map(int, np.percentile(placed.decisions, [95, 100], method="higher"))
         found[naming] = ReplicasLoss(float(by_seed.mean()), error, float(placed.decisions.mean()), usual, most)
     return found
 

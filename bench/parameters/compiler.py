@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
-from bench.pythons import released_python
+from tests.pythons import released_python
 from veil.secrecy.fhe.circuits import keyset
 from veil.secrecy.fhe.circuits.keyset import LookUpSizes, SecurityBits
 from veil.secrecy.fhe.encoding import MESSAGE_BITS

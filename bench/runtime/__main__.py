@@ -158,7 +158,7 @@ async def at_once_by_peers(peers: Peers) -> tuple[float, float]:
     rates = []
     for kind, by in (("C", peers.ctr), ("D", peers.driver)):
         ids = [f"{kind}{number}" for number in range(WIDE)]
-        rates.append(WIDE / await at_once(STARTS_AT_ONCE, [lambda id=id, by=by: by(id) for id in ids]))  # type: ignore[misc]
+        rates.append(WIDE / await at_once(STARTS_AT_ONCE, [lambda id=id, by=by: by(id) for id in ids]))
         await peers.remove(ids)
     return rates[0], rates[1]
 

@@ -52,7 +52,7 @@ class Peers:
         return await start(self._machine.beside, id, self._machine.directory, runtime_class=GVISOR)
 
     async def remove(self, ids: Sequence[str]) -> None:
-        await at_once(8, [lambda id=id: self._machine.beside.delete(id) for id in ids])  # type: ignore[misc]
+        await at_once(8, [lambda id=id: self._machine.beside.delete(id) for id in ids])
 
 
 async def start(runtime: Runtime, id: str, directory: Path, *, runtime_class: str = "") -> float:

@@ -106,7 +106,7 @@ class FakeEncryptor:
         if len(difference) != SLOTS:
             raise CiphertextInvalid("a difference of the wrong length", hint="send it as it was made")
         table = np.frombuffer(pad, np.uint8, offset=_HEADER.size) + np.frombuffer(difference, np.uint8)
-        return pad[: _HEADER.size] + (table % PHASES).tobytes()
+        return pad[: _HEADER.size] + bytes(table % PHASES)
 
     def _vector(self, kind: int, body: bytes, drawn: bytes | None = None) -> bytes:
         return _HEADER.pack(_MAGIC, kind, self.epoch, drawn or self._random(16)) + body

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from bench.chain.member_machines import MemberMachine, level, member_machines
-from bench.pythons import python_of
+from tests.pythons import python_of
 from tests.upgrade.released import check_out
 from veil.cluster.chain.organisations.requests import JoinKind
 from veil.cluster.members_chain.programs.comet import CometClient

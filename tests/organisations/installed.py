@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from bench.pythons import python_of
+from tests.pythons import python_of
 
 ROOT = Path(__file__).parents[2]
 

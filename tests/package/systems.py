@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from bench.pythons import released_python
+from tests.pythons import released_python
 from tests.upgrade.released import LAST, RELEASES, check_out
 from veil import __version__
 

@@ -9,8 +9,8 @@ from gzip import compress
 from io import BytesIO
 from pathlib import Path
 
-from bench.pythons import RELEASED_PYTHON, released_python
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
+from tests.pythons import RELEASED_PYTHON, released_python
 from veil.host.runtime.images.busybox import PackedLayer, busybox_layer, write_image
 from veil.host.runtime.images.oci import sha256
 

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from bench.pythons import released_python
 from tests.e2e.cluster.dev_cluster import Cluster
 from tests.programs import images
 from tests.programs.desk import Desk
+from tests.pythons import released_python
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
 

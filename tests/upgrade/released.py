@@ -16,9 +16,9 @@ from typing import Any
 import psutil
 import pytest
 
-from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, chosen_runtime
 from tests.e2e.cluster.machine import processes_of
+from tests.pythons import python_of
 from tests.upgrade.user import UP_TIMEOUT_S
 
 RELEASES = {

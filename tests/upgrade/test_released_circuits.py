@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import ROOT
+from tests.pythons import python_of
 from tests.upgrade.released import RELEASES, check_out
 from veil.errors import ConfigInvalid
 from veil.model.wire.nodes import NO_ARCHIVE

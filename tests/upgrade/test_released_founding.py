@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.pythons import python_of
 from tests.e2e.cluster.dev_cluster import PATIENCE_S
+from tests.pythons import python_of
 from tests.upgrade.chain import chain_in
 from tests.upgrade.released import RELEASES, check_out, each_of
 from veil.base.types import Address

@@ -14,10 +14,10 @@ import pytest
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from bench.pythons import python_of
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.e2e.cluster.dev_cluster import PATIENCE_S
 from tests.integration.geth.chain import Geth
+from tests.pythons import python_of
 from tests.upgrade.chain import Anvil, chain_in
 from tests.upgrade.released import EACH_EARLIER_REGISTRY, check_out
 from veil.base.identity import Identity

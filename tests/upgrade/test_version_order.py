@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.pythons import python_of
+from tests.pythons import python_of
 from tests.upgrade.released import RELEASES, check_out
 from veil import __version__
 

@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from bench.pythons import released_python
 from tests.e2e.cluster.dev_cluster import ROOT
+from tests.pythons import released_python
 from tests.uses.python_image import packages_of, write_python_image
 from veil.cli.dev_cluster.layout import ORGANISATIONS
 

@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
-from bench.pythons import released_python
 from bench.virtual_node.clusters import ClusterPair
 from bench.virtual_node.machines import HOSTS, REAL_NODE
 from tests.programs.images import PROGRAMS, PYTHON_VARIABLES, archive_of, layer_with, python_with
+from tests.pythons import released_python
 
 
 def load_program(clusters: ClusterPair, name: str, modules: str, **config: object) -> str:

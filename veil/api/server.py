@@ -30,6 +30,7 @@ from veil.api.restarts import PodRestarts
 from veil.api.routes.backend import Backend
 from veil.api.sources import ApiSources
 from veil.api.verbs.verbs import Verbs
+from veil.base import presence
 from veil.base.types import Address, Obj, Secret
 from veil.cluster.inbound.web_port import KEPT_S, WebPort
 from veil.errors import ConfigInvalid
@@ -175,7 +176,7 @@ def bind_private(path: Path) -> socket.socket:
         )
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        if path.exists() and stat.S_ISSOCK(path.lstat().st_mode):
+        if presence.exists(path) and stat.S_ISSOCK(path.lstat().st_mode):
             path.unlink()
         listener.bind(str(path))
         path.chmod(0o600)

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
+from veil.base import presence
 from veil.base.write_steps import note_step
 
 ORDINARY_MODE = 0o666
@@ -42,7 +43,7 @@ def replace_file(path: Path, content: bytes) -> None:
 
 def make_folder(folder: Path) -> None:
     """Makes a folder and its parents, where they are missing. Raises OSError."""
-    if not folder.is_dir():
+    if not presence.is_dir(folder):
         make_folder(folder.parent)
         folder.mkdir(mode=0o700, exist_ok=True)
         sync_folder(folder.parent)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.base.types import Digest, Epoch
 from veil.cli.registry.administration import directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.registration import fetched_epoch
@@ -108,7 +109,7 @@ async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: boo
     from veil.model.wire.dealers import check_dealers
     from veil.node.epochs.consent_files import ConsentFiles
 
-    if not (directory / "peer.key").is_file():
+    if not presence.is_file(directory / "peer.key"):
         raise NotFound(f"{directory} is not a node's directory", hint="name the directory that the node runs with in --dir")
     async with registry_read(directory, None) as (_, projection):
         row = next((row for row in projection.epochs() if row.digest == digest and row.active), None)

@@ -7,6 +7,7 @@ from typing import Literal
 
 import click
 
+from veil.base import presence
 from veil.cli.dev_cluster.layout import DEFAULT_DIR, ORGANISATIONS, Layout
 
 NODES_MAX = 360
@@ -87,7 +88,7 @@ def up(
     plan = DevPlan(nodes=nodes, runtime=runtime, capture=capture, uses_anvil=chain == "anvil" or not founded, keys=keys)
     layout = Layout(directory.expanduser().resolve())
     steps = Steps()
-    if replace and layout.record.exists():
+    if replace and presence.exists(layout.record):
         check_machine(runtime, uses_anvil=plan.uses_anvil)
         check_memory(nodes, replaced=layout.load())
         take_down(layout, steps)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.output.printable import printable
 from veil.client.blocking import BlockingClient
 from veil.client.kinds import INSTANCES
@@ -78,9 +79,9 @@ def fetch_results(client: BlockingClient, instance: str, namespace: str, folder:
     files = _checked_files(instance, notice, contents)
     target = folder / instance
     try:
-        if not target.exists():
+        if not presence.exists(target):
             _write(target, files)
-        elif {str(path.relative_to(target)): path.read_bytes() for path in target.rglob("*") if path.is_file()} != files:
+        elif {str(path.relative_to(target)): path.read_bytes() for path in target.rglob("*") if presence.is_file(path)} != files:
             raise ConfigInvalid(f"{target} has other files than the site has released", hint="move it, or name another folder")
     except OSError as error:
         raise ConfigInvalid(f"{target} cannot be written: {error.strerror}", hint="name another folder") from error

@@ -13,6 +13,7 @@ from typing import Any, Self
 
 import msgspec
 
+from veil.base.outbound.trust import trusting
 from veil.base.types import Secret
 from veil.client import requests
 from veil.client._verbs import blocking_stream, blocking_verb
@@ -224,7 +225,7 @@ class BlockingClient:
 def tls_context(config: KubeConfig) -> ssl.SSLContext:
     """Trusts the kubeconfig's CA and nothing else (the system's CAs when it names none). Raises ConfigInvalid."""
     try:
-        context = ssl.create_default_context(cadata=config.ca_pem or None)
+        context = trusting(cadata=config.ca_pem or None)
     except (ssl.SSLError, ValueError) as error:
         raise ConfigInvalid(f"the kubeconfig's certificate authority is damaged: {error}") from error
     context.minimum_version = ssl.TLSVersion.TLSv1_2

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import yaml
 
+from veil.base import presence
 from veil.base.types import Secret, SystemClock
 from veil.errors import ConfigInvalid
 
@@ -39,7 +40,7 @@ class KubeConfig:
     context: str = ""
     token_file: Path | None = None
     """A file that has the token, and is read for every request: Kubernetes replaces a pod's token every hour."""
-    plugin: CredentialPlugin | None = None
+    plugin: "CredentialPlugin | None" = None
     """The program that gives tokens."""
 
     @property
@@ -174,7 +175,7 @@ def _user(config: KubeConfig) -> dict[str, Any]:
     return {"token": config.token.reveal().decode()} if config.token else {}
 
 
-def _plugin(entry: object, path: Path, cluster: dict[str, Any]) -> CredentialPlugin:
+def _plugin(entry: object, path: Path, cluster: dict[str, Any]) -> "CredentialPlugin":
     from veil.client.credential_plugins import CredentialPlugin  # few kubeconfigs have one
 
     return CredentialPlugin(entry, path, cluster, SystemClock())
@@ -205,7 +206,7 @@ def _read(path: Path) -> dict[str, Any]:
 
 def _hint_without(path: Path) -> str:
     directory = path.parent.parent
-    if path.match("api/kubeconfig") and (directory / "peer.key").exists():
+    if path.match("api/kubeconfig") and presence.exists(directory / "peer.key"):
         return f"this node has not run yet. Start it: `veil node run --dir {directory}`"
     if os.environ.get("KUBECONFIG"):
         return "`veil` does not read KUBECONFIG. If that names a node of Veil, run `export VEIL_KUBECONFIG=$KUBECONFIG`"

@@ -9,6 +9,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.output.log_format import level_of
 from veil.base.processes.log_files import LOG_MAX_BYTES, trim
 from veil.host.services.state import LOG, SITES_LOG
@@ -42,7 +43,7 @@ class ChildLogs:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         followed = [directory / name for name in (CONTROLLERS_LOG, LOG, SITES_LOG)] if goes_to_journal() else []
-        self._read_bytes = {path: path.stat().st_size if path.exists() else 0 for path in followed}
+        self._read_bytes = {path: path.stat().st_size if presence.exists(path) else 0 for path in followed}
 
     async def sync(self) -> None:
         """Logs the children's new warnings and errors, and trims their files."""

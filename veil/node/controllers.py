@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.concurrency.loops import Backoff
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
@@ -45,7 +46,7 @@ def launcher_path() -> Path:
     """Returns where ``controllers/launch.py`` is: inside the wheel, or in the checkout."""
     package = Path(str(resources.files("veil")))
     for folder in (package / "controllers", package.parent / "controllers"):
-        if (folder / "launch.py").exists():
+        if presence.exists(folder / "launch.py"):
             return folder / "launch.py"
     raise ConfigInvalid("controllers/launch.py is missing from this installation", hint="reinstall Veil")
 

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 from functools import partial
 
+from veil.base import presence
 from veil.base.concurrency.loops import restart_on_error
 from veil.base.identity import peer_id_text
 from veil.base.monitoring import traces
@@ -103,7 +104,7 @@ async def _join_mesh(parts: NodeParts) -> None:
         traces.begin(settings.otlp_endpoint, settings.name)
     await mesh.start()
     parts.writers.membership.admit()
-    if not mesh.published and settings.runtime != "kubernetes" and not (settings.directory / FOUNDED).exists():
+    if not mesh.published and settings.runtime != "kubernetes" and not presence.exists(settings.directory / FOUNDED):
         log.warning("no other machine can dial this node: %s", HOW_TO_BE_DIALLED)
 
 

@@ -16,10 +16,10 @@ from typing import Any
 
 import pytest
 
-from bench.pythons import python_of
 from tests.e2e.cluster.aliases import id_on_chain
 from tests.e2e.cluster.names import NAMESPACE
 from tests.integration.gitops.real_programs import PROGRAMS
+from tests.pythons import python_of
 from tests.slowness import SLOWDOWN
 from veil.base.types import ObjectId
 

@@ -6,8 +6,8 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-from bench.pythons import python_of
 from tests.histories.history import History
+from tests.pythons import python_of
 from tests.upgrade.released import check_out
 
 ROOT = Path(__file__).parents[3]

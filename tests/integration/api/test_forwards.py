@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import re
+import signal
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
@@ -84,6 +85,16 @@ async def say(port: int, data: bytes) -> bytes:
     heard = await asyncio.wait_for(reader.read(-1), ENOUGH_S)
     writer.close()
     return heard
+
+
+async def test_an_interrupt_ends_it_although_a_connection_is_open(begin: Begin, port: int) -> None:
+    here, process = await begin(port)
+    reader, writer = await asyncio.open_connection("127.0.0.1", here)
+    with contextlib.closing(writer):
+        writer.write(b"open")
+        assert await asyncio.wait_for(reader.readexactly(4), ENOUGH_S) == b"open"
+        process.send_signal(signal.SIGINT)
+        await asyncio.wait_for(process.wait(), ENOUGH_S)
 
 
 async def test_connections_are_carried(begin: Begin, port: int) -> None:

@@ -11,7 +11,7 @@ TEXT = (ROOT / "pyproject.toml").read_text()
 def without_reason(text: str) -> set[str]:
     """Returns the requirements that have a comment neither beside nor above them."""
     project = tomllib.loads(text)
-    groups = [project["project"]["dependencies"], *project["dependency-groups"].values()]
+    groups = [project["project"]["dependencies"]]
     groups += [group for extra, group in project["project"]["optional-dependencies"].items() if extra != "dev"]
     explained = re.findall(r'^ +"(.+)", +# ', text, re.M) + re.findall(r'^ +# .*\n +"(.+)",$', text, re.M)
     return {requirement for group in groups for requirement in group} - set(explained)

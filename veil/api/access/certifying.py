@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from veil.api.access.tls import ApiCertificates
+from veil.base import presence
 from veil.base.durable import replacing
 
 CA_VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
@@ -36,7 +37,7 @@ def main() -> None:
     ca_key_path = Path(directory, "ca.key")
     now = datetime.fromtimestamp(float(now_s), UTC)
     try:
-        if not (files.ca.exists() and ca_key_path.exists()):
+        if not (presence.exists(files.ca) and presence.exists(ca_key_path)):
             files.ca.unlink(missing_ok=True)
             _write_key(ca_key_path, ec.generate_private_key(ec.SECP256R1()))
             _make_ca(files.ca, ca_key_path, x509.Name.from_rfc4514_string(f"CN=veil node CA {os.urandom(4).hex()}"))
@@ -49,7 +50,7 @@ def main() -> None:
 
 
 def _is_server_certificate_usable(files: ApiCertificates, hosts: Sequence[str], now: datetime) -> bool:
-    if not (files.certificate.exists() and files.key.exists()):
+    if not (presence.exists(files.certificate) and presence.exists(files.key)):
         return False
     certificate = x509.load_pem_x509_certificate(files.certificate.read_bytes())
     ca = x509.load_pem_x509_certificate(files.ca.read_bytes())

@@ -97,7 +97,8 @@ def _owners(workload: Obj, replica_set: Obj | None) -> Obj:
 
 def _metadata(instance: Obj, template: Obj) -> Obj:
     """Returns the pod's metadata, with the template's annotations."""
-    metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"} | {"uid": identity(instance)}
+    metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"}
+    metadata["uid"] = identity(instance)
     marks = metadata.get("annotations") or {}
     written = template.get("metadata") or {}
     if WRITTEN in marks:

@@ -24,6 +24,7 @@ from veil.base.concurrency.deadlines import Deadline
 from veil.base.durable import replace_file
 from veil.base.outbound.hosts import ANYWHERE
 from veil.base.outbound.sessions import Requests
+from veil.base.outbound.trust import trusting
 from veil.base.settings.groups import OidcSettings
 from veil.base.types import Clock, Obj
 from veil.errors import ConfigInvalid, Forbidden, RequestFailed, Unavailable, VeilError
@@ -308,7 +309,7 @@ def _outage_error(message: str) -> Unavailable:
 
 def _trust(settings: OidcSettings) -> ssl.SSLContext | None:
     try:
-        return ssl.create_default_context(cafile=settings.authorities) if settings.authorities else None
+        return trusting(cafile=settings.authorities) if settings.authorities else None
     except OSError as error:
         raise ConfigInvalid(f"VEIL_OIDC_AUTHORITIES: {settings.authorities}: {error}", hint="name a PEM file") from error
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file, sync_folder
 from veil.base.types import Clock, Obj, Random, rfc3339
 from veil.base.write_steps import note_step
@@ -214,7 +215,7 @@ class IssuedTokens:
 
 
 def _delete(path: Path) -> None:
-    if path.exists():
+    if presence.exists(path):
         path.unlink()
         sync_folder(path.parent)
 

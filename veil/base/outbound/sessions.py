@@ -12,6 +12,7 @@ from veil.base.outbound.answers import ServerAnswer, as_request_failures
 from veil.base.outbound.hosts import ANYWHERE, Hosts
 from veil.base.outbound.proxies import route_to
 from veil.base.outbound.servers import Server
+from veil.base.outbound.trust import trust_for
 from veil.errors import Forbidden
 
 
@@ -85,7 +86,7 @@ class Requests:
                 headers={**(headers or {}), **route.headers},
                 params=params,
                 data=data,
-                ssl=trust or True,
+                ssl=trust or trust_for(url),
                 allow_redirects=False,
                 proxy=route.proxy,
                 proxy_headers=route.proxy_headers,

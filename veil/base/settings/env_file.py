@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import ConfigInvalid
 
 _CLOSING = ("VEIL_NODE_TAINTS", "VEIL_KUBERNETES_CLOSED")
@@ -97,7 +98,7 @@ def decoded(content: bytes) -> str:
 
 
 def _text(path: Path) -> str:
-    if not path.exists() and not path.is_symlink():
+    if not presence.exists(path) and not presence.is_symlink(path):
         return ""
     try:
         content = path.read_bytes()

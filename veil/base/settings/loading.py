@@ -12,6 +12,7 @@ from dataclasses import MISSING
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.settings import env_file
 from veil.base.settings import values as value
 from veil.base.settings.node import FEE_MAX, GROUPS, NodeSettings, settings_by_variable
@@ -121,7 +122,7 @@ def fee_max_of_environment() -> int | None:
 
 def _may_choose_docker(directory: Path) -> bool:
     """A node that has begun with containerd goes on with it: its containers are there."""
-    return docker_files(directory).exists() or not (directory / "journal.db").exists()
+    return presence.exists(docker_files(directory)) or not presence.exists(directory / "journal.db")
 
 
 def docker_files(directory: Path) -> Path:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.cli.chain.account import account_options, open_account
 from veil.cli.registry.administration import PATH, directory_option
@@ -51,7 +52,7 @@ def recover(
     """
     import msgspec
 
-    if not (names or returning) and not file.exists():
+    if not (names or returning) and not presence.exists(file):
         raise ConfigInvalid(f"{file} does not exist", hint="to make it, name the lost validator with --without")
     try:
         signer = partial(open_account, directory, keystore, passphrase_file)

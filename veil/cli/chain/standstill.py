@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 
+from veil.base import presence
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import NODES
@@ -20,7 +21,7 @@ async def standstill_at(directory: Path, endpoints: Endpoints) -> Standstill | N
     """Asks the chain service in ``directory``, or else its node. Returns None also if that does not answer."""
     try:
         async with asyncio.timeout(ANSWER_S):
-            if not ChainFiles(directory).genesis.exists():
+            if not presence.exists(ChainFiles(directory).genesis):
                 return await _ask_node(directory, endpoints)
             status = await chain_status(directory)
     except VeilError, OSError:

@@ -3,6 +3,7 @@
 import os
 from pathlib import Path
 
+from veil.base import presence
 from veil.cli.dev_cluster.layout import ORGANISATIONS, Layout
 from veil.cli.dev_cluster.processes import is_alive
 from veil.cli.dev_cluster.steps import Steps
@@ -24,7 +25,7 @@ def give_access(layout: Layout, node: Path, steps: Steps) -> None:
     other_cluster = _cluster_of(default)
     if default.resolve() == layout.kubeconfig.resolve():
         return
-    if not default.exists() or (other_cluster and not _runs(other_cluster)):
+    if not presence.exists(default) or (other_cluster and not _runs(other_cluster)):
         default.parent.mkdir(parents=True, exist_ok=True)
         new_link = default.with_name(f"{default.name}.{os.getpid()}")
         new_link.symlink_to(layout.kubeconfig)
@@ -40,7 +41,7 @@ def give_access(layout: Layout, node: Path, steps: Steps) -> None:
 def _cluster_of(default: Path) -> Layout | None:
     """Returns the development cluster that the default kubeconfig links to, if any."""
     layout = Layout(default.resolve().parent)
-    return layout if default.is_symlink() and layout.record.exists() else None
+    return layout if presence.is_symlink(default) and presence.exists(layout.record) else None
 
 
 def _runs(layout: Layout) -> bool:
@@ -55,14 +56,14 @@ def _runs(layout: Layout) -> bool:
 def end_access(layout: Layout) -> None:
     """Removes the default kubeconfig if it is a link to this cluster's."""
     default = DEFAULT.expanduser()
-    if default.is_symlink() and default.resolve() == layout.kubeconfig.resolve():
+    if presence.is_symlink(default) and default.resolve() == layout.kubeconfig.resolve():
         default.unlink(missing_ok=True)
 
 
 def say_how_to_go_on(layout: Layout, steps: Steps) -> None:
     """Prints what to try next. It names VEIL_KUBECONFIG only if `veil` would not find the cluster by itself."""
     default = DEFAULT.expanduser()
-    if not default.exists() or default.resolve() != layout.kubeconfig.resolve():
+    if not presence.exists(default) or default.resolve() != layout.kubeconfig.resolve():
         if other_cluster := _cluster_of(default):
             steps.note(f"without a kubeconfig `veil` asks the cluster in {other_cluster.root}; for this one:")
         steps.note(f"export VEIL_KUBECONFIG={layout.kubeconfig}")

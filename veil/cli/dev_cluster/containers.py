@@ -9,6 +9,7 @@ import logging
 import signal
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.settings.loading import ENV_FILE, load_settings
 from veil.cli.dev_cluster.layout import Layout, NodeRecord
 from veil.cli.dev_cluster.nodes import CONTAINERD_NAMESPACE, containerd_of
@@ -52,7 +53,7 @@ async def remove_from_machine(layout: Layout, node: NodeRecord) -> None:
     """Stops a node's containerd and all that it runs, and removes their networks, mounts and cgroups."""
     directory = Path(node.directory)
     await containerd_of(layout, node.name).stop()
-    if (directory / ENV_FILE).exists():  # or it never ran
+    if presence.exists(directory / ENV_FILE):  # or it never ran
         settings = load_settings(directory, {})
         try:
             await remove_networks(settings)

@@ -15,6 +15,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from veil.base import presence
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 from veil.host.runtime.machine.detached import read_record
@@ -107,11 +108,11 @@ class Layout:
 
     @property
     def is_founded(self) -> bool:
-        return (self.node(ORGANISATIONS[0]) / "founding").exists()
+        return presence.exists(self.node(ORGANISATIONS[0]) / "founding")
 
     @property
     def has_members_chain(self) -> bool:
-        return (self.node(ORGANISATIONS[0]) / "chain").exists()
+        return presence.exists(self.node(ORGANISATIONS[0]) / "chain")
 
     @property
     def services(self) -> tuple[Literal["chain", "node"], ...]:
@@ -133,7 +134,7 @@ class Layout:
 
     def load(self) -> ClusterRecord | None:
         """Returns the record of what was started here, or None. Raises ConfigInvalid."""
-        if not self.record.exists():
+        if not presence.exists(self.record):
             return None
         try:
             raw = json.loads(self.record.read_text())

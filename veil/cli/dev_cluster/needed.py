@@ -6,6 +6,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.base import presence
 from veil.cli.dev_cluster.layout import ClusterRecord, Layout
 from veil.cli.dev_cluster.nodes import runs
 from veil.cli.dev_cluster.processes import is_alive
@@ -35,7 +36,7 @@ def check_new_cluster(layout: Layout, plan: DevPlan, steps: Steps) -> None:
             hint=f"see it with `{layout.command('status')}`, bring it back with `{layout.command('start')}`, "
             f"remove it with `{layout.command('down')}`, or give --replace",
         )
-    if layout.root.exists() and any(layout.root.iterdir()):
+    if presence.exists(layout.root) and any(layout.root.iterdir()):
         raise ConfigInvalid(
             f"{layout.root} is not empty, and `veil dev down` would remove it with everything in it",
             hint="give a directory of its own with --dir",

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.settings.loading import ENV_FILE
 from veil.cli.dev_cluster.layout import ClusterRecord, Layout, NodeRecord
 from veil.cli.dev_cluster.processes import is_alive, record_of, spawn
@@ -53,7 +54,7 @@ async def start_containerd(layout: Layout, record: ClusterRecord, name: str) -> 
     daemon = containerd_of(layout, name)
     record.put(record_of(f"{name}/containerd", await daemon.start()))
     layout.save(record)
-    if layout.busybox.exists():
+    if presence.exists(layout.busybox):
         runtime = ContainerdRuntime(daemon.socket, namespace=CONTAINERD_NAMESPACE, snapshotter=daemon.snapshotter)
         await runtime.start_driver()
         try:

@@ -2,6 +2,7 @@
 
 import asyncio
 
+from veil.base import presence
 from veil.cli.dev_cluster.access import give_access, say_how_to_go_on
 from veil.cli.dev_cluster.layout import ClusterRecord, Layout, NodeRecord
 from veil.cli.dev_cluster.nodes import (
@@ -67,7 +68,7 @@ async def _start(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord],
 
 def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeRecord]:
     """Returns the node ``name``, or all if that is empty. Raises NotFound, ConfigInvalid."""
-    if not record.nodes or not layout.kubeconfig.exists():
+    if not record.nodes or not presence.exists(layout.kubeconfig):
         raise ConfigInvalid(
             f"the cluster in {layout.root} was never completed: its `veil dev up` failed or was interrupted",
             hint=f"start over with `{layout.command('up --replace')}`",

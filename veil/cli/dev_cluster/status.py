@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.output.terminal import BoxedTable, StyledText, TerminalWriter
 from veil.cli.dev_cluster.layout import ORGANISATIONS, Layout, NodeRecord
 from veil.cli.dev_cluster.processes import is_alive
@@ -44,7 +45,7 @@ def _organisation(layout: Layout, name: str) -> dict[str, Any]:
 def _node(layout: Layout, node: NodeRecord, runtime: str, pids: dict[str, int]) -> dict[str, Any]:
     directory = Path(node.directory)
     endpoint = directory / "endpoint.json"
-    endpoint_fields = json.loads(endpoint.read_text()) if endpoint.exists() else {}
+    endpoint_fields = json.loads(endpoint.read_text()) if presence.exists(endpoint) else {}
     own_pids = {role.split("/", 1)[1]: pid for role, pid in pids.items() if role.startswith(f"{node.name}/")}
     if "node" in own_pids:
         own_pids |= endpoint_fields.get("pids", {})

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from itertools import starmap
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.base.settings.loading import load_settings
 from veil.cli.diagnosis.kernels import kernel_advice
@@ -55,7 +56,7 @@ def findings(directory: Path) -> Iterator[CheckResult]:
     except ConfigInvalid:
         return
     except RuntimeUnavailable as error:
-        if settings.containerd_socket.exists():
+        if presence.exists(settings.containerd_socket):
             yield CheckResult("containers", Level.WARN, f"not checked: {error.message}", "run this again when containerd answers")
         return
     if userns_problem is None:  # no node has tried user namespaces yet
@@ -72,7 +73,7 @@ def findings(directory: Path) -> Iterator[CheckResult]:
 
 
 def _check_apparmor(*, is_machines_root: bool) -> CheckResult:
-    if not apparmor.LOADED.exists():
+    if not presence.exists(apparmor.LOADED):
         message = "containers start without a profile: this kernel runs no AppArmor"
         if is_machines_root:
             return CheckResult("apparmor", Level.WARN, message, "boot a kernel with AppArmor, or one that gives user namespaces")

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.base import presence
 from veil.client.command_line.check_results import CheckResult, Level
 
 BLOCK_DEVICES = Path("/sys/class/block")
@@ -25,7 +26,7 @@ def mount_of(path: Path) -> tuple[str, str]:
 def findings(directory: Path) -> Iterator[CheckResult]:
     source, _ = mount_of(directory)
     device = BLOCK_DEVICES / Path(source).resolve().name if source.startswith("/dev/") else None
-    if device is None or not device.is_dir():
+    if device is None or not presence.is_dir(device):
         yield CheckResult("disk", Level.WARN, f"Veil cannot tell whether the disk of {directory} is encrypted", _TODO)
     elif is_encrypted(device):
         yield CheckResult("disk", Level.OK, f"{directory} is on an encrypted disk")
@@ -35,7 +36,7 @@ def findings(directory: Path) -> Iterator[CheckResult]:
 
 def is_encrypted(device: Path) -> bool:
     """True if ``device`` encrypts, or all devices below it do, as with LVM on LUKS."""
-    if (uuid := device / "dm/uuid").exists() and uuid.read_text().startswith(_ENCRYPTING):
+    if presence.exists(uuid := device / "dm/uuid") and uuid.read_text().startswith(_ENCRYPTING):
         return True
     below = list(device.glob("slaves/*"))
     return bool(below) and all(map(is_encrypted, below))

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.identity import peer_id_in, peer_id_text
 from veil.base.settings.loading import ENV_FILE, env_lines, load_settings
 from veil.base.settings.node import NodeSettings
@@ -72,7 +73,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
 
 def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
     for path in _secret_files(settings):
-        if not path.exists():
+        if not presence.exists(path):
             yield CheckResult("keys", Level.FAIL, f"{path} is missing", "restore it: a node with another key is another node")
             return
         if (mode := stat.S_IMODE(path.stat().st_mode)) & 0o077:
@@ -106,7 +107,7 @@ def _secret_files(settings: NodeSettings) -> Iterator[Path]:
 
 def _check_journal(settings: NodeSettings) -> Iterator[CheckResult]:
     path = settings.directory / "journal.db"
-    if not path.exists():
+    if not presence.exists(path):
         yield CheckResult("journal", Level.WARN, f"{path} is not there yet", "it is made when the node first starts")
         return
     if not os.access(path, os.W_OK) or not os.access(settings.directory, os.W_OK):
@@ -194,7 +195,7 @@ def _check_clock(age_s: float, settings: NodeSettings) -> CheckResult:
     if age_s < -CLOCK_OFF_MAX_S:
         text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
         return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
-    if ChainFiles(settings.directory).genesis.exists() or reads_through_seats(settings.directory):  # few blocks when idle
+    if presence.exists(ChainFiles(settings.directory).genesis) or reads_through_seats(settings.directory):  # few blocks when idle
         return _check_members_clock(age_s, ChainFiles(settings.directory))
     if age_s > SILENCE_MAX_S:
         text = f"the newest block is {age_s:.0f} s old: the chain is quiet or stands, the endpoint lags, or this clock is ahead"

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.outbound.routes import ROUTES, routes
 from veil.base.settings.node import NodeSettings
 from veil.client.command_line.check_results import CheckResult, Level
@@ -20,13 +21,13 @@ SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.
 
 def free_subnet(table: Path = ROUTES) -> IPv4Network:
     """Returns the first of SUBNETS that no route of this machine leads to."""
-    taken = [route.to for route in routes(table.read_text())] if table.exists() else []
+    taken = [route.to for route in routes(table.read_text())] if presence.exists(table) else []
     return next((subnet for subnet in SUBNETS if not any(map(subnet.overlaps, taken))), SUBNETS[0])
 
 
 def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResult]:
     """Yields the checks of the routes, or none for a runtime that makes its networks itself."""
-    if settings.runtime != "containerd" or not table.exists():
+    if settings.runtime != "containerd" or not presence.exists(table):
         return
     if settings.pod_network is not None:
         yield _check_pod_network(settings.pod_network, settings.network_subnet, table)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.base import presence
 from veil.base.durable import replacing, sync_folder
 from veil.cli.founding.questions import directory_option
 from veil.cli.founding.running import file_errors
@@ -64,11 +65,11 @@ def _check_target(path: Path, directory: Path, backup: NodeBackup) -> None:
 
     if path.is_relative_to(directory.resolve()):
         raise ConfigInvalid(f"{path} would be lost with the node", hint=f"name a file outside {directory}")
-    if not path.parent.is_dir():
+    if not presence.is_dir(path.parent):
         raise ConfigInvalid(f"there is no folder {path.parent}", hint="make it, or name another file")
-    if not path.exists():
+    if not presence.exists(path):
         return
-    if path.is_file():
+    if presence.is_file(path):
         if is_encrypted(old := path.read_bytes()):
             raise Conflict(f"{path} is encrypted, so it may be another node's", hint="name another file, with the date in it")
         with suppress(InvalidInput):

@@ -2,6 +2,7 @@
 
 import click
 
+from veil.base import presence
 from veil.cli.founding.machine import NewMachine
 from veil.cli.founding.questions import is_attended
 from veil.cli.registry import administration
@@ -25,7 +26,7 @@ async def inspect_founding(machine: NewMachine) -> None:
 
     It does nothing once the node has a kubeconfig, so that a member can always start again.
     """
-    if (machine.directory / "kubeconfig").exists():
+    if presence.exists(machine.directory / "kubeconfig"):
         return
     if machine.answers.is_small:
         print_warning("the registry's founding was not checked: run `veil registry status` once this small member's node runs")

@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.concurrency.retries import retrying
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
@@ -197,7 +198,7 @@ class NewMachine:
 
     def _recall_environment(self) -> None:
         """Gives this run the settings of the earlier ones, until `node.env` has them."""
-        names = {FOLDERS, *(() if (self.directory / ENV_FILE).exists() else settings_by_variable())}
+        names = {FOLDERS, *(() if presence.exists(self.directory / ENV_FILE) else settings_by_variable())}
         variables = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
         os.environ.update(variables)
         if isinstance(self._services, SystemdServices) and not stored_proxy.has_proxy():
@@ -205,7 +206,7 @@ class NewMachine:
         self.answers = structs.replace(self.answers, variables=tuple(sorted(variables.items())))
 
     def _lacks(self) -> Iterator[str]:
-        if not (self.directory / FILE).exists():
+        if not presence.exists(self.directory / FILE):
             if any(not path.name.startswith(_ALLOWED_PREFIXES) for path in self.directory.glob("*")):
                 yield f"{self.directory} is not empty: name a new --dir"
             yield from self._taken_ports()
@@ -222,7 +223,7 @@ class NewMachine:
         yield from self._lacks_for(settings)
 
     def _nearest_folder(self) -> Path:
-        return next(path for path in (self.directory, *self.directory.parents) if path.exists())
+        return next(path for path in (self.directory, *self.directory.parents) if presence.exists(path))
 
     def _taken_ports(self) -> list[str]:
         host = listen_host(self.answers.machine.host)
@@ -259,7 +260,7 @@ class NewMachine:
 
     def _ignored_settings(self) -> Iterator[str]:
         """Names the settings in the environment that the node would not get: `node.env` is written once."""
-        if (path := self.directory / ENV_FILE).exists():
+        if presence.exists(path := self.directory / ENV_FILE):
             stored = read_env_file(path)
             for name in sorted(settings_by_variable().keys() & os.environ.keys() - _NOT_FROM_ENVIRONMENT):
                 if os.environ[name] != stored.get(name, ""):
@@ -290,7 +291,7 @@ class NewMachine:
         """Writes the node's settings and its consent to keys. The answers come last: they say that the rest is there."""
         if self.kind is not JoinKind.WITNESS:
             ConsentFiles(self.directory).follow_members(self.answers.charter.plan, self.answers.charter.founders)
-            if not (path := self.directory / ENV_FILE).exists():  # in a pod, this file starts the node
+            if not presence.exists(path := self.directory / ENV_FILE):  # in a pod, this file starts the node
                 replace_file(path, init.settings_text(self._settings(rpc, registry, block)).encode())
         self.answers = structs.replace(self.answers, organisation=organisation)
         write_answers(self.directory, self.answers)
@@ -298,7 +299,7 @@ class NewMachine:
     async def start_chain(self) -> None:
         async def what_is_missing() -> str:
             status = await chain_status(self.directory)
-            is_restored = files.ChainFiles(self.directory).restored.exists()
+            is_restored = presence.exists(files.ChainFiles(self.directory).restored)
             advice = f". {self._advice_on_proxy()}" if is_restored and not status.peers else ""
             if not await self._has_invited_block() or status.catching_up or status.is_stopped:
                 connected = f"connected to {status.peers} members"
@@ -309,7 +310,7 @@ class NewMachine:
             return ""
 
         await self._services.start("chain")
-        if (self.directory / "kubeconfig").exists():  # its containers must not wait for other members' validators
+        if presence.exists(self.directory / "kubeconfig"):  # its containers must not wait for other members' validators
             await self._services.start("node")
         await self.until("the members' chain runs here", what_is_missing, self._services.log_hint("chain"))
 
@@ -347,7 +348,7 @@ class NewMachine:
             await self.await_ether(self.account.address, NODE_GAS)
         await self._services.start("node")
         await self.await_conditions("the node runs", "ChainSynced", "Registered", "Funded", "RuntimeReady")
-        if not (self.directory / "kubeconfig").exists():
+        if not presence.exists(self.directory / "kubeconfig"):
             await self.make_kubeconfig()
 
     async def make_kubeconfig(self) -> None:

@@ -8,6 +8,7 @@ then starts the node.
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.settings.loading import ENV_FILE
 from veil.base.types import Address
 from veil.cli.founding.machine import NewMachine
@@ -25,7 +26,7 @@ INVITATION = init.POD_INVITATION
 
 def is_invited() -> bool:
     """True in the pod of a chart that was installed with an invitation."""
-    return INVITATION.parent.is_dir()
+    return presence.is_dir(INVITATION.parent)
 
 
 def refuse_options(options: Mapping[str, object]) -> None:
@@ -38,7 +39,7 @@ def refuse_options(options: Mapping[str, object]) -> None:
 
 def small_line(typed: InvitationLine | None) -> SmallLine:
     """Returns the ``typed`` invitation, or else the Secret's. Raises ConfigInvalid, InvalidInput, Refused, OSError."""
-    if typed is None and not INVITATION.exists():
+    if typed is None and not presence.exists(INVITATION):
         hint = f"put the line under the key `{INVITATION.name}` into the Secret that `invitation.secret` names, and wait a minute"
         raise ConfigInvalid("this pod has no invitation", hint=hint)
     line = typed or parse_line(INVITATION.read_text(errors="replace"))
@@ -73,7 +74,7 @@ class NewPod(NewMachine):
 
     def _lacks(self) -> Iterator[str]:
         """Yields what is wrong with the claim. `veil doctor` checks the Kubernetes cluster, with the node's help."""
-        if (self.directory / ENV_FILE).exists() and not (self.directory / FILE).exists():
+        if presence.exists(self.directory / ENV_FILE) and not presence.exists(self.directory / FILE):
             yield "the claim veil-node has a node that joined without an invitation: install the chart in a new namespace"
 
     def _settings(self, rpc: str, registry: Address, block: int) -> dict[str, str]:

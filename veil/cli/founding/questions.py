@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.cli.nodes.first_share import ask_terms, lend_option
 from veil.cli.registry.administration import DIRECTORY_HELP, PATH, USUAL_DIRECTORY, F
 from veil.errors import ConfigInvalid
@@ -80,7 +81,7 @@ def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]
     """Raises ConfigInvalid if an option differs from the first run. ``answers`` has each option's new and stored value."""
     for option, (given, stored) in answers.items():
         if given is not None and given != stored:
-            if option in _SETTINGS and stored and (path := directory / "node.env").exists():
+            if option in _SETTINGS and stored and presence.exists(path := directory / "node.env"):
                 hint = f"change {_SETTINGS[option]} there, and restart the node (docs/how-to/look-after-a-node.md#move-it)"
                 raise ConfigInvalid(f"{path} has another {option}", hint=hint)
             raise ConfigInvalid(

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from veil.base import presence
 from veil.base.settings.loading import ENV_FILE
 from veil.base.types import Obj
 from veil.cli.registry.administration import print_fields, registry_read
@@ -42,8 +43,8 @@ OF_KEYS = ("KeysReady", "KeysRenewed", "FheReady")
 async def cluster_report(directory: Path) -> Obj:
     """Returns the report as `-o json` prints it. Raises ConfigInvalid if the directory is no member's."""
     answers = members_answers(directory) if read_answers(directory) else None
-    has_node = (directory / ENV_FILE).exists()
-    has_chain = ChainFiles(directory).genesis.exists()
+    has_node = presence.exists(directory / ENV_FILE)
+    has_chain = presence.exists(ChainFiles(directory).genesis)
     if not (has_node or has_chain):
         hint = "name it with --dir, or run `veil found` or `veil join`; `veil dev status` shows a development cluster"
         raise ConfigInvalid(f"there is no node in {directory}", hint=hint)

@@ -8,6 +8,7 @@ import click
 import msgspec
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.identity import Identity, parse_peer_id
 from veil.base.settings import env_file
 from veil.base.settings.loading import ENV_FILE, load_settings
@@ -117,7 +118,7 @@ class RestoredMachine:
 
     def _adapt_settings(self) -> None:
         for setting, path in named_files(self._settings):
-            if not path.exists() and os.path.relpath(path, self._directory) not in self._entries:
+            if not presence.exists(path) and os.path.relpath(path, self._directory) not in self._entries:
                 hint = f"copy it there, or give another {setting} in the environment"
                 raise ConfigInvalid(f"{setting} names {path}, which neither this machine nor the backup has", hint=hint)
         if changes := dict(self._settings.items() - self._saved_settings.items()):

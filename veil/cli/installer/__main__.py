@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 import psutil
 
+from veil.base import presence
 from veil.cli.diagnosis.kernels import kernel_advice
 from veil.cli.founding.running import file_errors
 from veil.cli.installer.files import Installation
@@ -55,7 +56,7 @@ def remove(from_deb: bool) -> None:
     _check_caller(from_deb)
     directories = {units.DEFAULT_DIRECTORY, *filter(None, map(units.unit_directory, units.ALL_UNITS)), *_running_directories()}
     directories -= {service.directory for service in services_in_use() if not runs_from(service, INSTALLATION.prefix)}
-    for directory in sorted(filter(Path.exists, directories)):
+    for directory in sorted(filter(presence.exists, directories)):
         if INSTALLATION.holds(directory):
             raise Conflict(f"the node's directory {directory} is among Veil's programs", hint="move it, and remove Veil again")
         if code := run(["node", "reset", "--dir", str(directory), "--yes"]):
@@ -68,7 +69,7 @@ def remove(from_deb: bool) -> None:
 def _check_caller(from_deb: bool) -> None:
     if os.geteuid():
         raise ConfigInvalid(f"only root may change {INSTALLATION.prefix}", hint="run the command with sudo")
-    if not from_deb and DEB_SCRIPT.exists():
+    if not from_deb and presence.exists(DEB_SCRIPT):
         raise Conflict("apt has installed Veil on this machine", hint="run `apt install ./veil.deb` or `apt remove veil`")
 
 

@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import sync_folder
 from veil.node.founding.units import ALL_UNITS, SHIPPED
 
@@ -99,9 +100,9 @@ def _copy(source: Path, target: Path, *, may_link: bool) -> None:
 
     dpkg replaces a file by renaming a new one, so a hard link keeps the old bytes, and takes no room until then.
     """
-    if source.is_symlink():
+    if presence.is_symlink(source):
         target.symlink_to(source.readlink())
-    elif source.is_dir():
+    elif presence.is_dir(source):
         target.mkdir(parents=True)
         for child in source.iterdir():
             _copy(child, target / child.name, may_link=may_link)
@@ -115,7 +116,7 @@ def _copy(source: Path, target: Path, *, may_link: bool) -> None:
 
 
 def _delete(path: Path) -> None:
-    if path.is_dir() and not path.is_symlink():
+    if presence.is_dir(path) and not presence.is_symlink(path):
         shutil.rmtree(path)
     else:
         path.unlink(missing_ok=True)

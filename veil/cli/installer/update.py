@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from veil import __version__
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.cli.dev_cluster.steps import Steps
 from veil.cli.installer.files import Installation
@@ -96,9 +97,9 @@ def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
         copy = units.COPIES / unit
         old = installation.prefix / units.SHIPPED / unit
         new = source / units.SHIPPED / unit
-        if copy.is_symlink() or not copy.exists():
+        if presence.is_symlink(copy) or not presence.exists(copy):
             continue
-        if not old.exists():
+        if not presence.exists(old):
             print_warning(f"{copy} stays as it is, and replaces the package's unit: compare it with {old}")
             continue
         directory = units.directory_in(copy.read_text()) or units.DEFAULT_DIRECTORY

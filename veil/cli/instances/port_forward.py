@@ -82,6 +82,7 @@ async def _serve(config: KubeConfig, namespace: str, instance: str, pairs: list[
 
     async with contextlib.AsyncExitStack() as stack:
         for local_port, remote_port in pairs:
-            server = await stack.enter_async_context(await listen(local_port, remote_port))
+            server = await listen(local_port, remote_port)
+            stack.callback(server.close)  # as a context it would wait for the open connections
             click.echo(f"{address}:{server.sockets[0].getsockname()[1]} leads to port {remote_port} of {instance}")
         await asyncio.Event().wait()

@@ -15,6 +15,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path, PurePosixPath
 
+from veil.base import presence
 from veil.client.command_line.output import print_warning
 from veil.client.execs import Channels
 from veil.errors import ConfigInvalid, ContainerFailed, InvalidInput, NotFound
@@ -71,14 +72,14 @@ async def fetch(run: Run, source: str, destination: Path) -> None:
 
 
 def _own_name(source: Path) -> str:
-    if not source.exists():
+    if not presence.exists(source):
         raise ConfigInvalid(f"{source}: there is no such file", hint="POD:PATH is a file in a container")
     return source.resolve().name
 
 
 def _target(destination: Path, name: str) -> Path:
-    target = destination / name if destination.is_dir() else destination
-    if not target.parent.is_dir():
+    target = destination / name if presence.is_dir(destination) else destination
+    if not presence.is_dir(target.parent):
         raise ConfigInvalid(f"{target.parent}: there is no such directory", hint="make it first")
     return target
 
@@ -192,7 +193,7 @@ def _unpack(tar_output: _Output, folder: Path) -> list[str]:
                         shutil.copyfileobj(content, file, PIECE_BYTES)
                     path.chmod(member.mode & 0o777 | 0o600)
                     os.utime(path, (member.mtime, member.mtime))
-                elif member.islnk() and (link_target := folder / _inside(member.linkname)).is_file():
+                elif member.islnk() and presence.is_file(link_target := folder / _inside(member.linkname)):
                     shutil.copy2(link_target, path)
                 else:
                     skipped.append(member.name)
@@ -212,14 +213,14 @@ def _inside(name: str) -> PurePosixPath:
 
 
 def _settle(arrived: Path, target: Path) -> None:
-    if not arrived.exists():
+    if not presence.exists(arrived):
         raise NotFound("nothing of it can be copied", hint="links and devices are left out")
     _put(arrived, target)
 
 
 def _put(arrived: Path, target: Path) -> None:
     """Replaces ``target`` with what arrived; directories that are there keep their other files. Raises ConfigInvalid."""
-    if arrived.is_dir() and target.is_dir():
+    if presence.is_dir(arrived) and presence.is_dir(target):
         for entry in arrived.iterdir():
             _put(entry, target / entry.name)
         return

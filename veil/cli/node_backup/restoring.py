@@ -8,6 +8,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import make_folder, replace_file
 from veil.cli.node_backup.archive import Entries, NodeBackup
 from veil.cli.node_backup.contents import FileFate, fate_of
@@ -25,7 +26,7 @@ _ALLOWED_PREFIXES = (".", "lost+found", "containerd", LOCK_FILE)
 
 
 def is_half_restored(directory: Path) -> bool:
-    return (directory / MARK).exists() and not (directory / _KEY).exists()
+    return presence.exists(directory / MARK) and not presence.exists(directory / _KEY)
 
 
 class RestoredDirectory:
@@ -80,7 +81,7 @@ class RestoredDirectory:
 
     def _remove(self, names: set[str]) -> None:
         for name in sorted(names, key=lambda name: (name != _KEY, name == MARK)):
-            if (path := self._directory / name).is_dir():
+            if presence.is_dir(path := self._directory / name):
                 remove_tree(path)
             else:
                 path.unlink()

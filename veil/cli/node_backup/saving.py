@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from veil import __version__
+from veil.base import presence
 from veil.base.identity import Identity
 from veil.base.settings.loading import ENV_FILE, read_env_file
 from veil.cli.node_backup.archive import BackupHead, Entries, NodeBackup
@@ -39,13 +40,13 @@ _CHAIN_PROGRAMS = "chain/programs/"
 
 def make_backup(directory: Path, now_s: float) -> tuple[NodeBackup, list[str]]:
     """Returns the backup, and warnings about what it lacks. Raises VeilError, OSError."""
-    if not (directory / "peer.key").exists():
+    if not presence.exists(directory / "peer.key"):
         raise ConfigInvalid(f"there is no node in {directory}", hint="name its directory with --dir")
     Identity.load(directory / "peer.key")  # a damaged key or an unfinished founding would show only at the restore
     if read_answers(directory):
         members_answers(directory)
     entries = _read_at_one_moment(directory) | _small_blobs(directory)
-    if (journal := directory / "journal.db").exists():
+    if presence.exists(journal := directory / "journal.db"):
         entries[journal.name] = excerpt_of(journal)
     warnings = list(_warnings(directory, entries))
     proxy = {}
@@ -88,7 +89,7 @@ def _inodes(directory: Path) -> dict[str, int]:
             inodes[name] = 0
         elif fate is FileFate.SAVED or (fate is FileFate.UNKNOWN and _is_small_and_plain(directory / name)):
             for path in _tree(directory / name):
-                if path.is_symlink() and not path.exists():
+                if presence.is_symlink(path) and not presence.exists(path):
                     raise ConfigInvalid(f"{path} is a link to nothing", hint="bring its target back, or remove it")
                 inodes[str(path.relative_to(directory))] = path.stat().st_ino
     return inodes
@@ -96,7 +97,7 @@ def _inodes(directory: Path) -> dict[str, int]:
 
 def _tree(path: Path) -> Iterator[Path]:
     yield path
-    if path.is_dir():
+    if presence.is_dir(path):
         for child in sorted(path.iterdir()):
             yield from _tree(child)
 
@@ -105,13 +106,13 @@ def _is_small_and_plain(root: Path) -> bool:
     size_bytes = 0
     for path in _tree(root):
         size_bytes += path.lstat().st_size
-        if size_bytes > UNKNOWN_MAX_BYTES or path.is_symlink() or not (path.is_file() or path.is_dir()):
+        if size_bytes > UNKNOWN_MAX_BYTES or presence.is_symlink(path) or not (presence.is_file(path) or presence.is_dir(path)):
             return False
     return True
 
 
 def _read(directory: Path, name: str) -> bytes | None:
-    if (directory / name).is_dir():
+    if presence.is_dir(directory / name):
         return None
     flags = os.O_RDONLY | os.O_NONBLOCK | (os.O_NOFOLLOW if name.startswith(_CHAIN_PROGRAMS) else 0)
     with open(os.open(directory / name, flags), "rb") as file:
@@ -143,5 +144,5 @@ def _warnings(directory: Path, entries: Entries) -> Iterator[str]:
         if fate is FileFate.UNKNOWN and directory / name not in settings_by_path:
             outcome = "in the backup" if name in entries else "too large for the backup, or no plain file: save it yourself"
             yield f"Veil does not know {directory / name}. It is {outcome}"
-    if (chain := ChainFiles(directory)).genesis.exists() and not chain.read_peers():
+    if presence.exists((chain := ChainFiles(directory)).genesis) and not chain.read_peers():
         yield "only this machine has the chain's blocks, and they are not in the backup: repeat it when a member has joined"

@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.settings.node import NodeSettings
 from veil.cli.node_reset.footprint import Footprint
 from veil.cli.node_reset.processes import carriers_of, shims_of
@@ -70,7 +71,7 @@ async def _remove_from_containerd(footprint: Footprint) -> list[str]:
 def _private_containerd(footprint: Footprint) -> PrivateContainerd | None:
     """Returns the containerd that `veil dev` has given the node."""
     home = footprint.directory / "containerd"
-    if not (home / "snapshotter").is_file():
+    if not presence.is_file(home / "snapshotter"):
         return None
     configured_home = footprint.settings.containerd_socket.parent  # its cgroup's name depends on how the path is spelled
     return PrivateContainerd(configured_home if configured_home.resolve() == home else home, home.with_suffix(".log"))
@@ -120,7 +121,7 @@ def _is_own(record: Any, settings: NodeSettings) -> bool:
     if LABEL_NODE not in record.labels:
         return False
     output = Path(record.labels.get(STDOUT, "/")).resolve()
-    has_moved = record.labels[LABEL_NODE] == settings.name and not output.parent.exists()
+    has_moved = record.labels[LABEL_NODE] == settings.name and not presence.exists(output.parent)
     return has_moved or output.is_relative_to((settings.directory / "logs").resolve())
 
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.settings.node import NodeSettings
 from veil.cli.node_backup.contents import FileFate, fate_of
 from veil.cli.node_reset.footprint import MARKS
@@ -41,7 +42,7 @@ def paths_to_delete(settings: NodeSettings, *, keys: bool, claims: bool) -> list
             raise Conflict(NO_DISK, hint=f"mount it at {claims_root}, or leave out --delete-claims")
         paths += [*claim_folders(directory), claims_root / MOVING, directory / "share.img"]
     keeps_claims = not claims and (claim_folders(directory) or MadeClaims(claims_root).lacks_disk())
-    if not keeps_claims and (keys or (claims and not (directory / "peer.key").exists())):
+    if not keeps_claims and (keys or (claims and not presence.exists(directory / "peer.key"))):
         paths += [directory / _RECORDS, claims_root / DISK_MARK]
     if keys:
         node_files = [path for path in directory.glob("*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)]
@@ -64,7 +65,7 @@ def delete(directory: Path, paths: Sequence[Path]) -> list[str]:
         if points := mounts_below(path):
             raise Conflict(f"{points[0]} is mounted, so no file was deleted", hint="unmount it, and run the command again")
     for path in paths:
-        if path.is_dir() and not path.is_symlink():
+        if presence.is_dir(path) and not presence.is_symlink(path):
             remove_tree(path)
         else:
             path.unlink(missing_ok=True)

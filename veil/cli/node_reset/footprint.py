@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.settings.groups import BackupSettings
 from veil.base.settings.loading import ENV_FILE, docker_files, read_env_file
 from veil.base.settings.node import NodeSettings, settings_by_variable
@@ -58,13 +59,13 @@ def find_footprint(directory: Path) -> Footprint:
             socket = settings.containerd_socket
         settings = replace(settings, runtime="containerd", containerd_socket=socket, containerd_namespace=namespace)
     has_remains = bool(shims or firewall_tables(directory))
-    is_node = has_remains or any((directory / name).exists() for name in MARKS)
+    is_node = has_remains or any(presence.exists(directory / name) for name in MARKS)
     return Footprint(
         settings=settings,
         warnings=tuple(warnings),
         neighbours=tuple(_usable_settings(other, variables)[0] for other, variables in node_envs.items()),
         is_node=is_node,
-        has_run=has_remains or (is_node and (directory / "journal.db").exists()),
+        has_run=has_remains or (is_node and presence.exists(directory / "journal.db")),
     )
 
 
@@ -88,6 +89,7 @@ def _usable_settings(directory: Path, environment: Mapping[str, str]) -> tuple[N
             except ValueError as error:
                 warnings.append(f"{variable} {error}: the reset uses its default")
     with suppress(OSError):
-        if docker_files(directory).exists() and "docker_socket" in values[""]:
+        if presence.exists(docker_files(directory)) and "docker_socket" in values[""]:
             values[""].setdefault("runtime", "docker")
-    return NodeSettings(**values[""] | {"directory": directory}, backups=BackupSettings(**values["backups"])), warnings
+    values[""]["directory"] = directory
+    return NodeSettings(**values[""], backups=BackupSettings(**values["backups"])), warnings

@@ -7,6 +7,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from veil.base import presence
 from veil.base.identity import peer_id_in
 from veil.base.types import ClusterId, PeerId, namespace_of
 from veil.cli.node_reset.files import claim_folders
@@ -27,12 +28,12 @@ async def cluster_needs(directory: Path) -> list[str]:
     """Returns a sentence for each thing that the cluster needs this machine for, with what the operator can do about it."""
     needs = await _validator_needs(directory)
     try:
-        if (directory / "store.db").exists():
+        if presence.exists(directory / "store.db"):
             peer = peer_id_in(directory / "peer.key")
             with _stored_registry(directory) as projection:
                 needs += _key_needs(directory, projection, peer)
                 needs += _namespace_needs(directory, projection, peer)
-        elif (directory / "journal.db").exists():
+        elif presence.exists(directory / "journal.db"):
             raise NotFound("store.db is missing")
     except (VeilError, OSError, sqlite3.Error) as error:
         reason = error.message if isinstance(error, VeilError) else error

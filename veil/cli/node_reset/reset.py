@@ -8,6 +8,7 @@ import os
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 
+from veil.base import presence
 from veil.cli.node_reset import files, services
 from veil.cli.node_reset.containers import remove_containers
 from veil.cli.node_reset.footprint import Footprint
@@ -37,7 +38,7 @@ def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) ->
         services.stop_node(directory)
     with step("containers stopped, each within its grace period, and removed"):
         services.stop_containers_unit(directory)
-        with only_node(directory) if footprint.has_run and (directory / "journal.db").exists() else nullcontext():
+        with only_node(directory) if footprint.has_run and presence.exists(directory / "journal.db") else nullcontext():
             leftovers += asyncio.run(remove_containers(footprint))
     if footprint.is_node:
         with step("links, firewall rules and mounts removed"):

@@ -3,6 +3,7 @@
 import time
 from pathlib import Path
 
+from veil.base import presence
 from veil.cli.nodes.cordon import ask, drain_timeout_error, print_changes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.errors import Conflict, NodeUnavailable, NotFound
@@ -26,7 +27,7 @@ def refuse_with_remains(directory: Path) -> None:
     """Raises Conflict while the journal of a node that is not running has replicas: containers go on without the node."""
     from veil.model.store.journal import open_journal
 
-    if not (directory / "journal.db").exists():
+    if not presence.exists(directory / "journal.db"):
         return
     journal = open_journal(directory)
     try:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.cli.nodes.first_share import ask_terms, lend_option, store_terms, warn_of_kept_terms
 from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
@@ -80,7 +81,7 @@ def init(
     from veil.host.lending.stored import FILE as TERMS_FILE
     from veil.host.lending.stored import read_terms
 
-    if POD_INVITATION.parent.is_dir() and not (directory / ENV_FILE).exists():
+    if presence.is_dir(POD_INVITATION.parent) and not presence.exists(directory / ENV_FILE):
         raise ConfigInvalid("this pod waits to join with an invitation", hint="run `veil join` in it, on a terminal")
     values = {
         **first_settings(address),
@@ -173,7 +174,7 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
 
     if registry is None:
         return {}
-    if not registry.is_file():
+    if not presence.is_file(registry):
         raise ConfigInvalid(f"{registry}: there is no such file", hint="ask the registry's administrator for it")
     file = env_lines(registry)
     if file.refused:
@@ -268,8 +269,8 @@ def _make_files(directory: Path, values: dict[str, str], terms: Terms | None) ->
 
     peer_key, operator_key, settings = (directory / name for name in ("peer.key", "operator.key", ENV_FILE))
     try:
-        existing = [path for path in (peer_key, operator_key, settings) if path.exists()]
-        if not existing and directory.is_dir() and set(os.listdir(directory)) - {"lost+found"}:
+        existing = [path for path in (peer_key, operator_key, settings) if presence.exists(path)]
+        if not existing and presence.is_dir(directory) and set(os.listdir(directory)) - {"lost+found"}:
             raise ConfigInvalid(f"{directory} is not empty, and is not a node's directory", hint="name a new directory")
         if settings in existing:
             values = read_env_file(settings)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.base import presence
 from veil.client.command_line.output import print_warning
 
 if TYPE_CHECKING:
@@ -52,9 +53,9 @@ def converted(path: Path) -> list[Converted]:
 
     def look(relative_path: str) -> Found:
         target = path.parent / Path(relative_path).expanduser()
-        if target.is_dir():
+        if presence.is_dir(target):
             return _Folder(target)
-        return _content(target) if target.is_file() else None
+        return _content(target) if presence.is_file(target) else None
 
     unset: set[str] = set()
     try:
@@ -95,7 +96,7 @@ class _Folder(Mapping[str, bytes]):
             for folder, _, names in os.walk(path, onerror=self._errors.append, followlinks=True)
             for name in names
         )
-        self._names = sorted(str(file.relative_to(path)) for file in islice(filter(Path.is_file, paths), FILES_MAX + 1))
+        self._names = sorted(str(file.relative_to(path)) for file in islice(filter(presence.is_file, paths), FILES_MAX + 1))
 
     def __getitem__(self, name: str) -> bytes:
         return _content(self._path / name)
@@ -132,11 +133,11 @@ def printed(manifests: list[Converted]) -> str:
 def _compose_file(file: Path | None) -> Path:
     from veil.errors import ConfigInvalid
 
-    path = file or next((Path(name) for name in USUAL_NAMES if Path(name).is_file()), None)
+    path = file or next((Path(name) for name in USUAL_NAMES if presence.is_file(Path(name))), None)
     if path is None:
         raise ConfigInvalid("there is no compose file in this directory", hint="name one with -f")
     override = path.with_name(f"{path.stem}.override{path.suffix}")
-    if file is None and override.is_file():
+    if file is None and presence.is_file(override):
         raise ConfigInvalid(
             f"{override} overrides {path}, and `veil convert` reads only one file",
             hint="convert the file that `docker compose config` prints, or name one with -f",

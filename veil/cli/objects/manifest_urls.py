@@ -5,6 +5,7 @@ from http.client import HTTPException, HTTPMessage
 from typing import IO
 from urllib.error import HTTPError
 
+from veil.base.outbound.trust import trusting
 from veil.errors import ConfigInvalid
 from veil.model.manifest.parse import GIVEN_FILE
 
@@ -25,7 +26,7 @@ class Redirects(urllib.request.HTTPRedirectHandler):
 
 def fetch(address: str) -> bytes:
     """Returns what is at the address; at most one byte more than a manifest may have. Raises ConfigInvalid."""
-    opener = urllib.request.build_opener(Redirects())
+    opener = urllib.request.build_opener(Redirects(), urllib.request.HTTPSHandler(context=trusting()))
     try:
         with opener.open(address, timeout=TIMEOUT_S) as response:
             data: bytes = response.read(GIVEN_FILE.size_bytes + 1)

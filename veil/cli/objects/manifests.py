@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 import click
 
+from veil.base import presence
 from veil.client.command_line.connection import NodeConnection
 from veil.client.command_line.output import print_warning
 from veil.errors import AlreadyExists, ConfigInvalid, FieldError, Forbidden, ManifestInvalid, NotFound
@@ -225,10 +226,10 @@ def _texts(paths: Sequence[str], recursive: bool) -> Iterator[tuple[str, bytes]]
 def _files(path: Path, recursive: bool) -> list[Path]:
     from veil.model.manifest.parse import SUFFIXES
 
-    if not path.is_dir():
+    if not presence.is_dir(path):
         return [path]
     entries = path.rglob("*") if recursive else path.glob("*")
-    return sorted(file for file in entries if file.suffix in SUFFIXES and file.is_file())
+    return sorted(file for file in entries if file.suffix in SUFFIXES and presence.is_file(file))
 
 
 def _within_limit(stream: BinaryIO) -> bytes:
@@ -282,7 +283,7 @@ def given_objects(
     from veil.features.gitops.fetch.working_tree import build_folder
 
     folder = Path(kustomize)
-    if not folder.is_dir():
+    if not presence.is_dir(folder):
         raise ConfigInvalid(f"{kustomize} is not a directory", hint="name the directory that has the kustomization.yaml")
     where = connection.namespace(namespace) if connection else namespace
     try:

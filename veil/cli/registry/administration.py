@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from veil.base import presence
 from veil.base.output.account_names import with_names
 from veil.base.types import rfc3339
 from veil.cli.accounts import ACCOUNT, OPENED, names_in
@@ -275,7 +276,7 @@ def tally_fields(tally: CallVotes, organisations: Sequence[OrganisationRow], wor
 def _has_key(settings: NodeSettings) -> bool:
     from veil.cluster.chain.transactions.keystore import RAW_KEY
 
-    return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or (settings.directory / "operator.key").exists()
+    return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or presence.exists(settings.directory / "operator.key")
 
 
 @asynccontextmanager

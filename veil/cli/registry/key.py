@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.cli.consent import accept, check_accepted, consent, to_decrypt
 from veil.cli.registry.administration import (
@@ -99,7 +100,7 @@ def renewal(choice: str, founders: int | None, directory: Path) -> None:
     from veil.errors import NotFound
     from veil.node.epochs.consent_files import ConsentFiles
 
-    if not (directory / "peer.key").is_file():
+    if not presence.is_file(directory / "peer.key"):
         raise NotFound(f"{directory} is not a node's directory", hint="name the directory that the node runs with in --dir")
     if founders is not None:
         if choice == "off" or (terms := ConsentFiles(directory).membership()) is None:
@@ -368,7 +369,7 @@ def _guarantee_fields(epoch: KeyEpoch, projection: Projection, directory: Path) 
         return fields
     padded = parse_encoding(blobs.read(Digest(epoch.encoding))).demands == "pads"
     fields["decisionsAllowed"] = nearest_limit(epoch, policy, padded=padded).allowed
-    if (directory / "journal.db").exists():
+    if presence.exists(directory / "journal.db"):
         with read_only(directory / "journal.db") as journal:
             if epoch.epoch in StoredShares(journal).epochs():
                 fields["decisionsLeft"] = limit_by(Rounds(journal), epoch, policy, padded=padded).left

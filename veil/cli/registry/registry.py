@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.base.types import rfc3339
 from veil.cli.accounts import ACCOUNT
 from veil.cli.registry import administration, timelock, votes
@@ -263,7 +264,7 @@ async def _founding_fields(chain: RegistryChain, state: Status, directory: Path)
     from veil.cluster.chain.organisations.founding_check import FoundingVerdict, check_founding
     from veil.node.founding.answers import FILE
 
-    if state.council is None and not (directory / FILE).exists():
+    if state.council is None and not presence.exists(directory / FILE):
         return {"founding": FoundingVerdict.NOT_CHECKED}
     check = await check_founding(chain)
     _warn(check.reason)

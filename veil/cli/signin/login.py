@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from veil.base import presence
 from veil.base.output.printable import printable
 from veil.base.types import Secret
 from veil.cli.local_address import note_if_local
@@ -59,7 +60,7 @@ def login(
         note_if_local(connection.config().server, "this command")
         return
     path = connection.path.expanduser()
-    if not url and not path.exists():
+    if not url and not presence.exists(path):
         raise ConfigInvalid("no node is known yet", hint="give its address: `veil login https://node-1.example.org:6443`")
     server = _server(url or connection.config().server)
     _refuse_shared(path)
@@ -88,7 +89,7 @@ def _refuse_shared(path: Path) -> None:
 
     A node and `veil dev` rewrite their kubeconfigs, and link the default one to them.
     """
-    if path.is_symlink() or path.match("api/kubeconfig"):
+    if presence.is_symlink(path) or path.match("api/kubeconfig"):
         raise ConfigInvalid(
             f"{path} is a link or a node's own kubeconfig",
             hint="name another file: `export VEIL_KUBECONFIG=~/.veil/login`, and give the node's address",

@@ -36,7 +36,7 @@ class NodeConnection:
 
         return self._path or config_path()
 
-    def config(self) -> KubeConfig:
+    def config(self) -> "KubeConfig":
         """Returns the kubeconfig. Raises ConfigInvalid."""
         if self._config is None:
             from veil.client.kubeconfig import load
@@ -44,7 +44,7 @@ class NodeConnection:
             self._config = load(self.path, self._context)
         return self._config
 
-    def client(self) -> BlockingClient:
+    def client(self) -> "BlockingClient":
         """Returns a client for one thread. Raises ConfigInvalid."""
         from veil.client.command_line.command_client import CommandClient
 
@@ -80,7 +80,7 @@ class NodeConnection:
         self._given_namespace = given
         return given or self.config().namespace
 
-    def hint_for(self, error: VeilError) -> str:
+    def hint_for(self, error: "VeilError") -> str:
         """Returns the hint for the error that ends a command: with the name that may be meant, and with the user's ``-n``."""
         from veil.client.command_line.hints import in_namespace
         from veil.client.command_line.missing import ObjectMissing

@@ -22,6 +22,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.concurrency.retries import retrying
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.base.processes import subprocesses
@@ -66,12 +67,12 @@ def find_anvil() -> str:
         package = Path(on_path).resolve().parent
         places += [package / "node_modules", package.parent.parent]
     for place in places:
-        if (place / _PROGRAM).is_file():
+        if presence.is_file(place / _PROGRAM):
             return str(place / _PROGRAM)
     if on_path is None:
         install = (
             "`make setup`"
-            if (checkout / "package.json").is_file()
+            if presence.is_file(checkout / "package.json")
             else "`npm install --global @foundry-rs/anvil` or https://getfoundry.sh"
         )
         raise ConfigInvalid("anvil, the chain of `veil dev`, is not installed", hint=f"install it with {install}")
@@ -210,7 +211,7 @@ class DevChain:
     def _restore_truncated_state(self) -> None:
         """Replaces a truncated state file with its copy. Raises ConfigInvalid if the copy is truncated or missing too."""
         copy = self._state.with_name(self._state.name + ".copy")
-        if not self._persist or _is_whole(self._state) or not (self._state.exists() or copy.exists()):
+        if not self._persist or _is_whole(self._state) or not (presence.exists(self._state) or presence.exists(copy)):
             return
         if not _is_whole(copy):
             raise ConfigInvalid(

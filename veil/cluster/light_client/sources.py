@@ -6,6 +6,7 @@ each later change.
 
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.model.store.projection import Projection
 from veil.model.wire.codec import decode, encode
@@ -24,7 +25,7 @@ def sources_in(projection: Projection) -> tuple[ChainSource, ...]:
 
 def read_sources(directory: Path) -> ChainSources | None:
     """Returns the stored sources; None unless the node is a small member. Raises WireInvalid, OSError."""
-    return decode(path.read_bytes(), ChainSources) if (path := directory / FILE).exists() else None
+    return decode(path.read_bytes(), ChainSources) if presence.exists(path := directory / FILE) else None
 
 
 def reads_through_seats(directory: Path) -> bool:

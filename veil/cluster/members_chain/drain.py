@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.cluster.members_chain.files import ChainFiles
 
@@ -28,10 +29,10 @@ WITHDRAWN = Withdrawal("Withdrawn")
 def ask_to_withdraw(directory: Path, now_s: float) -> Withdrawal:
     """Asks the chain's service to withdraw the validator, and returns its answer so far."""
     files = ChainFiles(directory)
-    if not files.genesis.exists():
+    if not presence.exists(files.genesis):
         return WITHDRAWN
     try:
-        if not files.drain.exists():
+        if not presence.exists(files.drain):
             replace_file(files.drain, msgspec.json.encode(WITHDRAWING))
         answer = msgspec.json.decode(files.drain.read_bytes(), type=Withdrawal)
         answered_s = files.drain.stat().st_mtime
@@ -46,7 +47,7 @@ def may_validate(directory: Path) -> bool:
     """True if this machine runs the members' chain, and no drain has withdrawn its validator."""
     files = ChainFiles(directory)
     try:
-        return files.genesis.exists() and files.drain.read_bytes() != msgspec.json.encode(WITHDRAWN)
+        return presence.exists(files.genesis) and files.drain.read_bytes() != msgspec.json.encode(WITHDRAWN)
     except OSError:
         return True
 
@@ -54,5 +55,5 @@ def may_validate(directory: Path) -> bool:
 def answer_drain(files: ChainFiles, answer: Withdrawal) -> None:
     """Writes the service's answer for the node. Does nothing without a drain. Raises OSError."""
     content = msgspec.json.encode(answer)
-    if files.drain.exists() and files.drain.read_bytes() != content:
+    if presence.exists(files.drain) and files.drain.read_bytes() != content:
         replace_file(files.drain, content)

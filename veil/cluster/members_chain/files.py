@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
 from veil.cluster.dialling.address import MachineAddress
@@ -109,9 +110,9 @@ class ChainFiles:
         replace_file(self.peers, msgspec.json.format(msgspec.json.encode(peers)))
 
     def read_key_choice(self) -> KeyChoice:
-        if self.own_keys.exists():
+        if presence.exists(self.own_keys):
             return KeyChoice.OWN_KEY
-        return KeyChoice.UNDECIDED if self.key_undecided.exists() else KeyChoice.PEER_KEY
+        return KeyChoice.UNDECIDED if presence.exists(self.key_undecided) else KeyChoice.PEER_KEY
 
     def write_key_choice(self, choice: KeyChoice) -> None:
         if choice is KeyChoice.OWN_KEY:
@@ -123,7 +124,7 @@ class ChainFiles:
 
     def validator(self) -> Identity:
         """Returns this machine's validator key, which it makes if there is none."""
-        if not self.validator_key.exists():
+        if not presence.exists(self.validator_key):
             replace_file(self.validator_key, os.urandom(32).hex().encode())
         return Identity.load(self.validator_key)
 

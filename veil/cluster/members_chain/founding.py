@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Address, PeerId
 from veil.cluster.dialling.address import MachineAddress
@@ -24,7 +25,7 @@ CHAIN_IDS = range(2**40, 2**48)
 def make_genesis(directory: Path, name: str, registry: Address, funded: Iterable[Address]) -> Genesis:
     """Returns the genesis of a new chain that this machine validates, and stores it. Raises Conflict if it has another."""
     files = ChainFiles(directory)
-    if not files.genesis.exists():
+    if not presence.exists(files.genesis):
         funds = tuple((bytes.fromhex(account[2:]), FULL_GWEI) for account in funded)
         start = ConsensusStart((files.validator().peer_id,))
         genesis = Genesis(name, secrets.choice(CHAIN_IDS), int(time.time()), registry, funds, start, has_own_keys=True)
@@ -55,12 +56,12 @@ def prepare(
     for peer_address in (write_address(machine, port), *known.values()):
         if peer_address and not is_address(peer_address):
             raise ConfigInvalid(f"{peer_address!r} is not the address of a machine", hint="give a host name or an IP address")
-    if files.genesis.exists() and files.read_genesis() != genesis:
+    if presence.exists(files.genesis) and files.read_genesis() != genesis:
         raise _another_chain_error(files)
     replace_file(files.genesis, genesis.to_bytes())
-    if not files.address.exists():  # its operator may have edited it
+    if not presence.exists(files.address):  # its operator may have edited it
         replace_file(files.address, msgspec.json.format(msgspec.json.encode(address)))
-    files.write_peers((files.read_peers() if files.peers.exists() else {}) | known)
+    files.write_peers((files.read_peers() if presence.exists(files.peers) else {}) | known)
     return files.read_address().rpc_url
 
 

@@ -9,6 +9,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.cluster.members_chain.programs.comet import CometPeer, VotingState, VotingStep
 from veil.cluster.members_chain.programs.comet_setup import comet_id
@@ -89,7 +90,7 @@ def without_impostors(
 
 def move_up(path: Path, step: VotingStep = NOTHING) -> VotingStep:
     """Makes CometBFT's file say that the key has signed at least ``step``, and returns what it says. Raises OSError."""
-    if path.exists():
+    if presence.exists(path):
         fields = json.loads(path.read_bytes())
         if (stored := VotingStep(*(int(fields[name]) for name in VotingStep._fields))) >= step:
             return stored

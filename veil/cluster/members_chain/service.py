@@ -11,6 +11,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.concurrency.loops import RETRY_MAX_S, Backoff
 from veil.base.durable import replace_file
 from veil.base.identity import Identity
@@ -128,7 +129,7 @@ class ChainService:
         if (genesis := self._files.read_genesis()) != self._genesis:
             self._genesis = genesis
             self._may_sign = False
-        if self._files.validator_key.exists() and not self._may_sign:  # a new key has signed nothing
+        if presence.exists(self._files.validator_key) and not self._may_sign:  # a new key has signed nothing
             await self._listen()
         self._may_sign = True
         self._files.restored.unlink(missing_ok=True)
@@ -157,7 +158,7 @@ class ChainService:
         ):
             await until_it_answers(self._comet.is_catching_up)
             # geth has regained all blocks from before a crash only at this point.
-            if not self._is_serving and not self._files.restored.exists():
+            if not self._is_serving and not presence.exists(self._files.restored):
                 self._doubt_old_block(application)
                 await self._geth.serve(self._address.rpc_host, self._address.rpc_port)
                 self._is_serving = True
@@ -220,7 +221,7 @@ class ChainService:
                 self._move_up(),
                 self._clock.monotonic_s(),
                 is_alone=is_alone,
-                is_restored=self._files.restored.exists(),
+                is_restored=presence.exists(self._files.restored),
             )
             while step is None:
                 await asyncio.sleep(LISTEN_S)
@@ -277,9 +278,9 @@ class ChainService:
         raise _Restart("the organisations have removed this validator, which takes a new key")
 
     async def _is_drained(self) -> bool:
-        if self._files.drain.exists() and not await self._registry.is_cordoned(self._peer):
+        if presence.exists(self._files.drain) and not await self._registry.is_cordoned(self._peer):
             self._files.drain.unlink()
-        return self._files.drain.exists()
+        return presence.exists(self._files.drain)
 
     def _check_room(self) -> None:
         free_bytes = shutil.disk_usage(self._files.root).free

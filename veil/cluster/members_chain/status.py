@@ -8,6 +8,7 @@ from itertools import accumulate
 from pathlib import Path
 
 from veil import __version__
+from veil.base import presence
 from veil.base.identity import peer_id_in
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.history import MembershipHistory
@@ -143,7 +144,7 @@ async def chain_status(directory: Path) -> ChainStatus:
     voting = await comet.voting()
     head = await geth.block()
     age_s = max(0.0, time.time() - head.time_s)
-    own = peer_id_in(files.validator_key) if files.validator_key.exists() else b""
+    own = peer_id_in(files.validator_key) if presence.exists(files.validator_key) else b""
     verdict = read_verdict(files.verdict(genesis))
     is_overdue = verdict.stopped_at == head.number or age_s >= IDLE_S + FRESH_S if verdict else age_s >= FRESH_S
     peers = [peer for peer in await comet.peers() if not (verdict and peer.id in verdict.cut_off)]
@@ -183,7 +184,7 @@ async def chain_status(directory: Path) -> ChainStatus:
         peers=len(peers),
         validators=tuple(sorted(validators, key=lambda validator: (validator.name, validator.number))),
         barred=tuple(seat.name for seat in seats if seat.organisation in membership.bars.organisations),
-        signed_twice=tuple(seat.name for seat in seats if files.signed_twice(seat.organisation).exists()),
+        signed_twice=tuple(seat.name for seat in seats if presence.exists(files.signed_twice(seat.organisation))),
         withdrawn=tuple(seat.name for seat in seats if seat.organisation in idle),
         is_overdue=is_overdue,
         warnings=tuple(warnings),

@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
+from veil.base import presence
 from veil.base.types import Digest, PeerId
 from veil.cluster.mesh.ports import BLOB_MAX_BYTES
 from veil.errors import DigestMismatch, LimitExceeded, NotFound
@@ -147,7 +148,7 @@ class BlobStore:
         return file, os.fstat(file.fileno()).st_size
 
     def has(self, digest: Digest) -> bool:
-        return self.path(digest).exists()
+        return presence.exists(self.path(digest))
 
     def size_of(self, digest: Digest) -> int:
         """Returns the size of the content's file in bytes. Raises NotFound."""

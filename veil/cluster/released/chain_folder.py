@@ -4,6 +4,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 
 
@@ -15,7 +16,7 @@ def convert_folder(root: Path, programs: Path, acting_on: Callable[[Path], Abstr
     for earlier in root.glob("signed-*.json"):
         signed = earlier.read_bytes()
         with acting_on(programs / earlier.name) as path:
-            if not path.exists():
+            if not presence.exists(path):
                 replace_file(path, signed)
         earlier.unlink()
     for copy in root.glob("data/consensus-*/config/node_key.json"):

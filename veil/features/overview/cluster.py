@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable
 
+from veil.base import presence
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Address, Clock, Obj
 from veil.cluster.chain.records import Right, organisation_role, role_address
@@ -79,7 +80,7 @@ class ClusterOverview:
         parts.add_sole_way(report, self._store.list("Node"))
         try:
             async with asyncio.timeout(CHAIN_WAIT_S):
-                if ChainFiles(self._directory).genesis.exists():
+                if presence.exists(ChainFiles(self._directory).genesis):
                     await parts.add_chain(self._directory, report)
                 if not reads_through_seats(self._directory):
                     parts.add_survival(report)

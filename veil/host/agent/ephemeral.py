@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.types import Obj, ReplicaKey
 from veil.errors import AlreadyExists, Conflict, InvalidInput, LimitExceeded, StorageUnavailable
 from veil.host.agent.assignments import Assignments, Plans
@@ -45,7 +46,7 @@ class EphemeralContainers:
         """Returns the names of all ephemeral containers that an Instance has had, each with why it did not start."""
         if key not in self._known:
             files = [self._file(key, name) for name in self._parts.logs.containers(key.text)]
-            self._known[key] = {file.parent.name: file.read_bytes() for file in files if file.exists()}
+            self._known[key] = {file.parent.name: file.read_bytes() for file in files if presence.exists(file)}
         return self._known[key]
 
     def add(self, desired: DesiredInstance, container: Obj, runtime: Runtime) -> None:
@@ -95,7 +96,7 @@ class EphemeralContainers:
                     with suppress(StorageUnavailable):  # its end shows as unknown
                         self._executor.remember(key, name, replace(history, end=last_end(container, history)))
                 await self._parts.containers.remove(key, container.id, grace_s=0)
-                if (folder := self._parts.volumes.guest_folder(key.text)) is not None and folder.layer(name).exists():
+                if (folder := self._parts.volumes.guest_folder(key.text)) is not None and presence.exists(folder.layer(name)):
                     await asyncio.to_thread(remove_tree, folder.layer(name))
             wanted.pop(name, None)
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
+from veil.base import presence
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.outbound.routes import ROUTES, own_address
 from veil.base.types import Clock, ReplicaKey
@@ -290,7 +291,7 @@ class Executor:
         logs = self._logs.paths
         is_lent = volumes.guest_folder(instance) is not None
         if not is_lent and not plan.own and volumes.guests.is_wanted:
-            is_lent = not (logs.instance(instance).exists() or (volumes.home(instance) / "disk").exists())
+            is_lent = not (presence.exists(logs.instance(instance)) or presence.exists(volumes.home(instance) / "disk"))
         if is_lent:
             await asyncio.to_thread(volumes.prepare_guest, instance, [planned.name for planned in plan.everything])
         claims = [volume.source for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.types import ReplicaKey
 from veil.host.agent.assignments import Assignments, Plans
 from veil.host.agent.machine.consent import Consent
@@ -68,7 +69,7 @@ class InstanceWarnings:
         names = []
         for key, plan in self.plans().items():
             homes = [volume.source.parent for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
-            has_begun = any(planned.spec.stdout.parent.exists() for planned in plan.everything)
+            has_begun = any(presence.exists(planned.spec.stdout.parent) for planned in plan.everything)
             if not plan.own and has_begun and not (self._volumes.guest_folder(key.text) and all(map(is_lent, homes))):
                 names.append(self._assignments.name(key))
         return sorted(names)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import locked, replace_file
 from veil.errors import ConfigInvalid
 from veil.host.datasets.programs import Changes, DatasetProgram, without_secrets
@@ -120,7 +121,7 @@ class Approvals:
         with suppress(ConfigInvalid):
             for approval in self.all():
                 self.withdraw(approval.dataset, approval.id, by=by, at_s=at_s, note=note)
-        if self._path.exists():
+        if presence.exists(self._path):
             replace_file(self._path, b"[]")
 
 

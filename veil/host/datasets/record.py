@@ -12,6 +12,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import locked, sync_folder
 from veil.base.types import rfc3339
 
@@ -79,7 +80,7 @@ class DatasetRecord:
 
     def entries(self) -> Iterator[RecordEntry]:
         """Yields all entries, the oldest first. Blocks. Raises OSError."""
-        if self._path.exists():
+        if presence.exists(self._path):
             with self._path.open("rb") as file:
                 yield from (_entry(line, number) for number, line in enumerate(file, 1))
 

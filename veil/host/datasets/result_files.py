@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
+from veil.base import presence
+
 RESULT_MAX_BYTES = 32 << 20
 """How large the files of one folder may be together."""
 
@@ -40,7 +42,7 @@ class ResultFolder:
 
     def files(self, folder: Path) -> Iterator[tuple[str, bytes]]:
         """Yields each file's path, which begins with the folder's name, and its content. Blocks. Raises OSError."""
-        if folder.exists():
+        if presence.exists(folder):
             yield from self._below(str(folder), None, folder.name)
 
     def _below(self, name: str, parent: int | None, path: str) -> Iterator[tuple[str, bytes]]:

@@ -14,6 +14,7 @@ from typing import Annotated
 import msgspec
 from msgspec.structs import replace
 
+from veil.base import presence
 from veil.base.durable import locked, replace_file
 from veil.errors import Conflict, DigestMismatch, InvalidInput, NotFound
 from veil.host.datasets.record import DatasetRecord, RecordEntry, RecordEvent
@@ -94,7 +95,7 @@ class HeldResults:
 
     def discard(self, instance: str) -> None:
         """Removes an Instance's result, if it has one."""
-        if (self._folder / instance).exists():
+        if presence.exists(self._folder / instance):
             with locked(self._lock):
                 shutil.rmtree(self._folder / instance)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Clock
@@ -158,7 +159,7 @@ class DatasetSite:
     def _record(self, terms: Mapping[str, DatasetTerms], now_s: float) -> dict[str, DatasetTerms]:
         """Records the rules that have changed, and returns ``terms`` with their revisions."""
         path = self.files.folder / "recorded.json"
-        before = msgspec.json.decode(path.read_bytes(), type=dict[str, _Recorded]) if path.exists() else {}
+        before = msgspec.json.decode(path.read_bytes(), type=dict[str, _Recorded]) if presence.exists(path) else {}
         after = {}
         for name in sorted({*before, *terms}):
             last = before.get(name, _Recorded())

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Figures
 from veil.errors import ConfigInvalid, StorageUnavailable
@@ -49,7 +50,7 @@ def read_terms(directory: Path) -> Terms:
     try:
         return msgspec.json.decode(path.read_bytes(), type=_File).terms
     except (OSError, ValueError, msgspec.DecodeError) as error:
-        if isinstance(error, FileNotFoundError) and not path.is_symlink():
+        if isinstance(error, FileNotFoundError) and not presence.is_symlink(path):
             return WHATEVER_IS_FREE
         raise ConfigInvalid(
             f"cannot read what this node lends from {path}: {error}",

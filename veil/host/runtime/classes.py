@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import dropwhile
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import ConfigInvalid
 
 RUNC = "runc"
@@ -85,7 +86,7 @@ def _class_of(name: str, runs: str, launchers: Path) -> RuntimeClass:
         overhead = GVISOR_OVERHEAD_BYTES if _RUNSC in runs else MACHINE_OVERHEAD_BYTES
         return RuntimeClass(name=name, shim=runs, overhead_bytes=overhead, own_kernel=True)
     program = Path(runs)
-    if not os.access(program, os.X_OK) or program.is_dir():
+    if not os.access(program, os.X_OK) or presence.is_dir(program):
         raise ConfigInvalid(
             f"VEIL_RUNTIMES: the program {runs} is not installed", hint="install it, or remove it from VEIL_RUNTIMES"
         )

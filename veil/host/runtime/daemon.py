@@ -18,6 +18,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.base import presence
 from veil.errors import ConfigInvalid, RuntimeUnavailable
 from veil.host.runtime.containerd.shims import known_sockets, socket_of
 from veil.host.runtime.machine import leftovers
@@ -139,14 +140,14 @@ class PrivateContainerd:
 
     def _prepare(self) -> None:
         self.directory.mkdir(parents=True, exist_ok=True, mode=0o711)
-        if not self._state.exists():  # it may also exist as a real directory, which an older release made
+        if not presence.exists(self._state):  # it may also exist as a real directory, which an older release made
             self._state.unlink(missing_ok=True)
             remove_tree(self.runc_root)  # its containers are gone: after a stop, or the machine's restart
             self._open_state.mkdir(parents=True, exist_ok=True, mode=0o711)
             self._state.symlink_to(self._open_state)
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
         snapshotter = self.directory / "snapshotter"
-        if not snapshotter.exists():
+        if not presence.exists(snapshotter):
             snapshotter.write_text("overlayfs" if leftovers.overlay_works(self.directory / "probe") else "native")
         self.socket.unlink(missing_ok=True)
         (self.directory / "config.toml").write_text(self._config())
@@ -191,7 +192,7 @@ class PrivateContainerd:
             unmount_below(directory)
         leftovers.kill_all(leftovers.cgroup_members(self.cgroup_parent))  # the answerer is restarted until its files are gone
         remove_tree(self._open_state)
-        if not self._state.is_symlink():
+        if not presence.is_symlink(self._state):
             remove_tree(self._state)
         leftovers.remove_cgroups(self.cgroup_parent)
         for path in (self._record, *self.directory.glob("*.sock"), self.socket.with_name(self.socket.name + ".ttrpc")):

@@ -23,6 +23,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.base import presence
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.durable import replacing
 from veil.base.processes import subprocesses
@@ -126,7 +127,7 @@ class ProcessRuntime:
             raise ContainerFailed(f"container {spec.id}: plain processes are given no devices", hint="run it with containerd")
         async with self._locks[spec.id]:
             home = self._home(spec.id)
-            if not (home / "spec.json").exists():
+            if not presence.exists(home / "spec.json"):
                 await asyncio.to_thread(_write_spec, home, spec)
             return _view(home)
 
@@ -164,7 +165,7 @@ class ProcessRuntime:
     async def delete(self, id: str) -> None:
         async with self._locks[id]:
             home = self._home(id)
-            if not home.exists():
+            if not presence.exists(home):
                 return
             if not await self._signal_until_gone(home, signal.SIGKILL, KILL_DEADLINE_S):
                 raise ContainerFailed(
@@ -260,7 +261,7 @@ class ProcessRuntime:
 
     def _existing(self, id: str) -> Path:
         home = self._home(id)
-        if not (home / "spec.json").exists():
+        if not presence.exists(home / "spec.json"):
             raise NotFound(f"no container {id}", hint="create it first")
         return home
 

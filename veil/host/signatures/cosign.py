@@ -11,6 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import child, subprocesses
 from veil.errors import RuntimeFailed
 from veil.host.signatures.bundles import SIGNS_IMAGE
@@ -38,7 +39,7 @@ class Cosign:
 
     def __init__(self, path: str | None = None) -> None:
         self._path = path
-        self._name = str(PACKAGED) if path is None and PACKAGED.exists() else "cosign"
+        self._name = str(PACKAGED) if path is None and presence.exists(PACKAGED) else "cosign"
         self._checked_program: str | None = None
         """Holds the path of the program, once its version was found new enough."""
 

@@ -5,6 +5,7 @@ import json
 import os
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.signatures.signers import ImageSigner
 
 KEPT_MAX = 4096
@@ -25,7 +26,7 @@ class VerifiedImages:
         try:
             os.utime(path)
         except OSError:
-            return path.exists()  # the file may exist on a disk that cannot be written
+            return presence.exists(path)  # the file may exist on a disk that cannot be written
         return True
 
     def add(self, image: str, signer: ImageSigner) -> None:

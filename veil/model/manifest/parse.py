@@ -91,6 +91,8 @@ def _explain(error: yaml.YAMLError, text: str, file: str) -> tuple[str, str, int
     problem = getattr(error, "problem", None) or getattr(error, "reason", None) or str(error)
     context = getattr(error, "context", None)
     message = f"{context}: {problem}" if context else str(problem)
+    if "maximum nesting depth" in message:  # the scanner reads ahead, and has a limit of its own
+        message = f"nested deeper than DEPTH_MAX={DEPTH_MAX}"
     if mark and "cannot start any token" in message:
         character = (text.splitlines()[mark.line : mark.line + 1] or [""])[0][mark.column :][:1]
         message = f"{character!r} cannot begin a value: put it in quotes"

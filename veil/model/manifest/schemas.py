@@ -6,6 +6,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.types import Obj
 from veil.errors import NotFound
 
@@ -74,7 +75,7 @@ def schema_dir() -> Path:
     """Returns where the schemas are: inside the installed package, or beside it in a checkout."""
     package = Path(__file__).resolve().parents[2]
     inside = package / "schemas"
-    return inside if inside.is_dir() else package.parent / "schemas"
+    return inside if presence.is_dir(inside) else package.parent / "schemas"
 
 
 @cache

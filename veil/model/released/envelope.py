@@ -94,7 +94,8 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
         if len(envelope.steering.places) > PLACES_MAX:
             raise LimitExceeded(f"at most {PLACES_MAX} replicas can have data")
         shared_fields = {name: getattr(envelope, name) for name in cls.__struct_fields__}
-        return cls(**shared_fields | {"labels": envelope.labels | steering_labels, "node_selector": selector})
+        shared_fields.update(labels=envelope.labels | steering_labels, node_selector=selector)
+        return cls(**shared_fields)
 
 
 def _labels(steering: Steering) -> dict[str, str]:

@@ -52,7 +52,9 @@ class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
         """Returns ``info`` in this form. Raises LimitExceeded where this form has no room for it."""
         if len(labels := info.all_labels) > LABELS_MAX:
             raise LimitExceeded(f"{len(labels)} labels, with the host name and what the node offers, are more than {LABELS_MAX}")
-        return cls(**{name: getattr(info, name) for name in cls.__struct_fields__} | {"labels": labels})
+        fields = {name: getattr(info, name) for name in cls.__struct_fields__}
+        fields["labels"] = labels
+        return cls(**fields)
 
 
 def _ports(label: str) -> tuple[int, int] | None:

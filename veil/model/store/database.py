@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import ConfigInvalid, StorageUnavailable
 
 BUSY_TIMEOUT_S = 5.0
@@ -112,10 +113,10 @@ def open_durable(path: Path, migrations: Sequence[str]) -> sqlite3.Connection:
 
 def _make_private(path: Path) -> None:
     """Creates the database's file if need be, with mode 0600. SQLite gives the files that it makes beside it the same mode."""
-    if not path.exists():  # closing the file would release the locks of this process's other connections to it
+    if not presence.exists(path):  # closing the file would release the locks of this process's other connections to it
         os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
     for file in _files(path):
-        if file.exists():
+        if presence.exists(file):
             file.chmod(0o600)
 
 

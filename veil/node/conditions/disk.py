@@ -7,6 +7,7 @@ each with an error of its own; this says it in one place, before something fails
 import shutil
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.monitoring import metrics
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.watch.disk import DAY_S, disk_forecast
@@ -35,7 +36,7 @@ class DiskCheck:
         try:
             self._journal.counters.next(COUNTER)
             free_bytes = shutil.disk_usage(self._directory).free
-            if (chain := ChainFiles(self._directory)).genesis.exists():
+            if presence.exists((chain := ChainFiles(self._directory)).genesis):
                 metrics.CHAIN_DISK_LEFT.set(disk_forecast(chain).days_left * DAY_S)
         except (StorageUnavailable, OSError) as error:
             self.problem = str(error)

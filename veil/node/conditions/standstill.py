@@ -11,6 +11,7 @@ import math
 from collections.abc import Callable
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.types import Address, Clock, Obj, PeerId
 from veil.cluster.chain.missing_blocks import MissingBlocks
 from veil.cluster.chain.standstill import Standstill
@@ -57,7 +58,7 @@ class StandstillWatch:
     ) -> None:
         self._light_client = light_client
         self._directory = directory
-        self._has_service = ChainFiles(directory).genesis.exists()
+        self._has_service = presence.exists(ChainFiles(directory).genesis)
         self._blocks = blocks
         self._projection = projection
         self._mesh = mesh

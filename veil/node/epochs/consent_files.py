@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
+from veil.base import presence
 from veil.base.durable import replace_file, sync_folder
 from veil.base.types import Epoch
 from veil.errors import ConfigInvalid, StorageUnavailable, WireInvalid
@@ -72,7 +73,7 @@ class ConsentFiles:
     @property
     def follows_members(self) -> bool:
         """True after :meth:`follow_members`, also once the standing consent is withdrawn."""
-        return (self._folder / "membership").exists()
+        return presence.exists(self._folder / "membership")
 
     def membership(self) -> MembershipTerms | None:
         path = self._folder / "membership"
@@ -93,7 +94,7 @@ class ConsentFiles:
     @property
     def has_begun(self) -> bool:
         """True once the node has read the chain to its end with a release that asks for consent."""
-        return (self._folder / "begun").exists()
+        return presence.exists(self._folder / "begun")
 
     def begin(self) -> None:
         self._write("begun", b"")

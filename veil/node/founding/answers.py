@@ -5,6 +5,7 @@ from pathlib import Path
 
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.settings.loading import ENV_FILE, read_env_file
 from veil.cluster.dialling.address import MachineAddress
@@ -54,7 +55,7 @@ def read_answers(directory: Path) -> OperatorAnswers | None:
 
     Raises ConfigInvalid, WireInvalid, OSError.
     """
-    if not (path := directory / FILE).exists():
+    if not presence.exists(path := directory / FILE):
         return None
     answers = decode(path.read_bytes(), OperatorAnswers)
     rpc = answers.rpc and (read_env_file(directory / ENV_FILE).get("VEIL_CHAIN_RPC") or answers.rpc)
@@ -79,6 +80,6 @@ def write_answers(directory: Path, answers: OperatorAnswers) -> None:
 
 def key_file(directory: Path, name: str) -> Path:
     """Returns the file of a key, and makes the key first if it is missing. A power cut leaves no partial key. Raises OSError."""
-    if not (path := directory / name).exists():
+    if not presence.exists(path := directory / name):
         replace_file(path, f"{os.urandom(32).hex()}\n".encode())
     return path

@@ -14,6 +14,7 @@ from typing import Annotated
 from aiohttp import web
 from msgspec import Meta, structs
 
+from veil.base import presence
 from veil.base.identity import Identity
 from veil.base.output.printable import printable
 from veil.base.types import Address, Clock
@@ -142,7 +143,7 @@ class Reception:
             organisations=tuple(names.values()),
             inviter=names.get(invitation.inviter, invitation.name),
             peer=self._identity.peer_id,
-            genesis=genesis.read_bytes() if is_admitted and genesis.exists() else b"",
+            genesis=genesis.read_bytes() if is_admitted and presence.exists(genesis) else b"",
         )
         return (
             SmallJoinProgress(**structs.asdict(progress), seats=self._seats())

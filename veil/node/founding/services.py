@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal, Protocol
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.processes.child import OUTSIDE, environment
 from veil.cluster.members_chain.programs.install import FOLDERS
@@ -55,7 +56,7 @@ class SystemdServices:
     async def start(self, service: Service) -> None:
         """Starts the service, now and at every boot. Raises Unavailable, OSError."""
         for unit in _UNITS_OF[service]:
-            if not (copy := units.COPIES / unit).exists() and (text := self._text_of(unit)) != _packaged_text(unit):
+            if not presence.exists(copy := units.COPIES / unit) and (text := self._text_of(unit)) != _packaged_text(unit):
                 replace_file(copy, text.encode())
                 copy.chmod(0o644)
         units.systemctl("daemon-reload")
@@ -96,13 +97,13 @@ class DetachedServices:
 
 def _taken_by(unit: str) -> Path | None:
     """Returns the directory of the node that has the unit. A packaged unit is free until it is in use."""
-    if (copy := units.COPIES / unit).exists():
+    if presence.exists(copy := units.COPIES / unit):
         return units.directory_in(copy.read_text())
     return units.unit_directory(unit) if _packaged_text(unit) and units.is_in_use(unit) else None
 
 
 def _packaged_text(unit: str) -> str:
-    return next(((folder / unit).read_text() for folder in units.PACKAGED if (folder / unit).exists()), "")
+    return next(((folder / unit).read_text() for folder in units.PACKAGED if presence.exists(folder / unit)), "")
 
 
 def _closed_to_chain(path: Path) -> Path | None:

@@ -4,6 +4,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.outbound.proxies import proxy_url
 from veil.base.processes.child import PROXY
@@ -55,7 +56,7 @@ def store_proxy() -> bool:
     if wanted == stored:
         FILE.chmod(0o600)
         return False
-    text = env_file.decoded(FILE.read_bytes()) if FILE.exists() else ""
+    text = env_file.decoded(FILE.read_bytes()) if presence.exists(FILE) else ""
     replace_file(FILE, env_file.with_values(text, wanted).encode())
     return True
 

@@ -4,6 +4,7 @@ import re
 import shlex
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.base.settings.loading import read_env_file
 from veil.errors import Unavailable
@@ -28,7 +29,7 @@ COPIES = Path("/etc/systemd/system")
 def has_systemd() -> bool:
     """True if systemd runs this machine, and its services would be in this command's network."""
     try:
-        return Path("/run/systemd/system").is_dir() and Path("/proc/1/ns/net").samefile("/proc/self/ns/net")
+        return presence.is_dir(Path("/run/systemd/system")) and Path("/proc/1/ns/net").samefile("/proc/self/ns/net")
     except OSError:
         return False
 

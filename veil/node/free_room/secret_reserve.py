@@ -18,6 +18,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import NOTHING, Figures, Secret
 from veil.errors import ConfigInvalid
@@ -60,7 +61,7 @@ def load_reserve(directory: Path, key: Secret, percent: int, size: Callable[[], 
     """Returns the node's reserve, and draws it if ``percent`` asks for the first one. Blocks. Raises ConfigInvalid."""
     path = directory / FILE
     try:
-        if not path.exists():
+        if not presence.exists(path):
             if not percent:
                 return NO_RESERVE
             replace_file(path, msgspec.json.encode(draw(key, percent, size())))

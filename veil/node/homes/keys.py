@@ -8,6 +8,7 @@ import logging
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.identity import Identity, seal
 from veil.base.types import Digest, NamespaceId, ObjectId, Secret, namespace_of
@@ -110,7 +111,7 @@ class HomeKeys:
             return
         namespace = namespace_of(envelope.object_id)
         path = self._path(envelope, digest)
-        if path.exists():
+        if presence.exists(path):
             await self._contents.adopt(envelope, digest, Secret(self._identity.open(path.read_bytes())))
         else:
             if namespace not in fetched:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from dataclasses import replace
 
+from veil.base import presence
 from veil.base.settings.node import NodeSettings
 from veil.base.types import ReplicaKey
 from veil.errors import NotFound, StorageUnavailable, VeilError
@@ -46,7 +47,7 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
     try:
         with ExitStack() as stack:
             try:
-                if not (settings.directory / "journal.db").exists():  # an empty one would hide the loss from the next start
+                if not presence.exists(settings.directory / "journal.db"):  # an empty one would hide the loss from the next start
                     raise NotFound("the node has no journal")
                 journal = stack.enter_context(closing(open_journal(settings.directory)))
                 tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())

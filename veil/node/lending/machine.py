@@ -2,6 +2,7 @@
 
 import shutil
 
+from veil.base import presence
 from veil.base.settings.node import NodeSettings
 from veil.base.types import Figures
 from veil.errors import Conflict
@@ -15,7 +16,7 @@ from veil.node.runtimes import capacity_limits, make_classes
 def lendable_machine(settings: NodeSettings) -> LendableMachine:
     """Returns the node's part of its machine, with all GPUs, used or not. Blocks."""
     directory = settings.directory.absolute()
-    nearest = next(path for path in (directory, *directory.parents) if path.exists())
+    nearest = next(path for path in (directory, *directory.parents) if presence.exists(path))
     gpu_count = len(find_gpus(settings.cdi_dirs).gpus) if make_classes(settings).give_gpus else 0
     size = rounded(part_of(measure_machine(nearest, gpu_count=gpu_count), settings.capacity_share, capacity_limits(settings)))
     spare_bytes = guest_disk.largest_bytes(directory) if settings.runtime == "containerd" else shutil.disk_usage(nearest).free

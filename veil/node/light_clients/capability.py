@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import NoReturn, assert_never
 
+from veil.base import presence
 from veil.base.types import PeerId
 from veil.cluster.light_client.seat import SeatAnswers
 from veil.cluster.members_chain.files import ChainFiles
@@ -22,7 +23,7 @@ class LightClientsCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._client = node.state.light_client
         self._follower = node.state.follower
-        self._has_chain = ChainFiles(node.local.settings.directory).genesis.exists()
+        self._has_chain = presence.exists(ChainFiles(node.local.settings.directory).genesis)
         self._answers = SeatAnswers(node.state.projection, node.local.chain.endpoints.current, self._stands)
 
     def _stands(self) -> bool | None:

@@ -6,6 +6,7 @@ Their table has one line for each condition of a node (docs/reference/conditions
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from veil.base import presence
 from veil.base.types import rfc3339
 from veil.model.manifest.values.standstill import BLOCKS_COME, WORKLOADS_WAIT
 from veil.node.conditions import checks
@@ -133,5 +134,5 @@ def _finality(local: LocalResources, state: ClusterState) -> str:
 
 
 def _dialled(local: LocalResources, state: ClusterState) -> ConditionVerdict:
-    has_joined = (local.settings.directory / FOUNDED).exists()
+    has_joined = presence.exists(local.settings.directory / FOUNDED)
     return judge_reachability(state.mesh.reach(), state.viewpoint.name_of, has_joined=has_joined)

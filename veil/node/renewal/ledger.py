@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Clock
 from veil.errors import StorageUnavailable, WireInvalid
@@ -53,7 +54,7 @@ class RenewalLedger:
     def follow(self, consent: StandingConsent) -> bool:
         """Reads the record. True if the consent is new: then the counts begin again, and a stopped ceremony is forgotten."""
         try:
-            self._record = decode(self._path.read_bytes(), RenewalRecord) if self._path.exists() else RenewalRecord()
+            self._record = decode(self._path.read_bytes(), RenewalRecord) if presence.exists(self._path) else RenewalRecord()
         except WireInvalid as error:
             raise StorageUnavailable(f"{self._path} is damaged", hint="remove it") from error
         if self._record.nonce == consent.nonce:

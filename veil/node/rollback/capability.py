@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 
+from veil.base import presence
 from veil.base.types import PeerId
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.mesh.blobs import BlobStore
@@ -53,7 +54,7 @@ class RollbackCapability(Capability):
         self._sender = BookmarkSender(local.identity, cluster, local.journal, node.state.mesh, self._note_proof)
         self._runs = ForgottenRuns(local.identity.peer_id, local.journal.counters, node.state.projection)
         node.replicas.placement.local.may_have_run = self._runs.has
-        self._has_own_chain = ChainFiles(self._directory).genesis.exists()
+        self._has_own_chain = presence.exists(ChainFiles(self._directory).genesis)
         self._looked_s = local.clock.now_s()
         self._changes = self._count_changes()
 
@@ -75,7 +76,7 @@ class RollbackCapability(Capability):
 
     def conditions(self) -> list[Condition]:
         notice = self._directory / NOTICE
-        return [Condition("NotRolledBack", "NoneNoticed", "RolledBack", lambda: MESSAGE if notice.exists() else "")]
+        return [Condition("NotRolledBack", "NoneNoticed", "RolledBack", lambda: MESSAGE if presence.exists(notice) else "")]
 
     async def close(self) -> None:
         await self._sender.close()

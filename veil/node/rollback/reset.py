@@ -8,6 +8,7 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file, sync_folder
 from veil.base.types import Clock
 from veil.errors import ConfigInvalid, StorageUnavailable
@@ -46,9 +47,9 @@ def request_reset(directory: Path, after_s: int) -> None:
 
 def reset_if_requested(directory: Path, clock: Clock) -> None:
     """Call it before the node opens any of its files. Raises StorageUnavailable, ConfigInvalid."""
-    if (directory / "store.db").exists() and not (directory / "journal.db").exists():  # the journal is lost
+    if presence.exists(directory / "store.db") and not presence.exists(directory / "journal.db"):  # the journal is lost
         request_reset(directory, 0)
-    if not (directory / REQUEST).exists():
+    if not presence.exists(directory / REQUEST):
         return
     try:
         request = (directory / REQUEST).read_bytes()
@@ -75,7 +76,7 @@ def reset_if_requested(directory: Path, clock: Clock) -> None:
 
 def _leave_ceremony(directory: Path, clock: Clock) -> None:
     """The dealer would sign two messages for one step. Its records of cheats stay."""
-    if (directory / CEREMONY).exists():
+    if presence.exists(directory / CEREMONY):
         from veil.secrecy.ceremony.joint.files import CeremonyFiles  # most nodes are never dealers
 
         CeremonyFiles(directory / CEREMONY).discard()
@@ -98,7 +99,7 @@ def _replace_journal(directory: Path) -> None:
 
 def _remove(directory: Path, *patterns: str) -> None:
     for path in [path for pattern in patterns for path in directory.glob(pattern)]:
-        if path.is_dir():
+        if presence.is_dir(path):
             remove_tree(path)
         else:
             path.unlink()

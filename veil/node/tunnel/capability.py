@@ -2,6 +2,7 @@
 
 import asyncio
 
+from veil.base import presence
 from veil.cluster.dialling.tunnel import MemberService
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.mesh.addresses import places_in, tunnel_in
@@ -76,7 +77,7 @@ class TunnelCapability(Capability):
         for place in places_in(self._mesh.listen_addresses):
             if MemberService.MESH not in places or place.kind == "ip4":
                 places[MemberService.MESH] = place.host, place.port
-        if (chain := ChainFiles(self._settings.directory)).address.exists():
+        if presence.exists((chain := ChainFiles(self._settings.directory)).address):
             places[MemberService.CHAIN] = own_host, chain.read_address().port
         return {
             str(service): ("127.0.0.1" if host in ("", EVERYWHERE, "::") else host, port)

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.bounded_dict import BoundedDict
 from veil.base.types import Clock, rfc3339
 from veil.secrecy.access.users import AUTHENTICATED, ApiUser
@@ -141,7 +142,7 @@ class AccessLog:
 
     def _send(self, line: bytes) -> None:
         """Gives a line to the system's log. It does not wait, so that a journal that hangs does not stop requests."""
-        if self._system_log is None or not self._system_log.exists():
+        if self._system_log is None or not presence.exists(self._system_log):
             return
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
@@ -156,7 +157,7 @@ class AccessLog:
         if is_full:
             older = [self._path.with_name(f"{self._path.name}.{number}") for number in range(1, FILES_KEPT)]
             for target, source in itertools.pairwise([*reversed(older), self._path]):
-                if source.exists():
+                if presence.exists(source):
                     source.replace(target)
         self._file = os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         self._size = os.fstat(self._file).st_size

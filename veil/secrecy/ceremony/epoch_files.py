@@ -7,6 +7,7 @@ published from any node, which then has all blobs.
 from collections.abc import Mapping
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.types import Digest
 from veil.cluster.mesh.blobs import BlobStore
 from veil.errors import ConfigInvalid, NotFound, Untrusted
@@ -21,7 +22,7 @@ BLOBS = "blobs"
 
 def check_empty(directory: Path) -> None:
     """Raises ConfigInvalid when something is there that an epoch's files would be mixed with."""
-    if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
+    if presence.exists(directory) and (not presence.is_dir(directory) or any(directory.iterdir())):
         raise ConfigInvalid(f"{directory} already exists", hint="name a new directory with --out")
 
 

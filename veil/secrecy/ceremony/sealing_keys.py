@@ -15,6 +15,7 @@ from pathlib import Path
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, SealedBox
 
+from veil.base import presence
 from veil.base.types import Epoch, Secret
 from veil.errors import StorageUnavailable
 
@@ -63,7 +64,7 @@ class SealingKeys:
         """Overwrites and removes the key for ``epoch``, if there is one. An SSD or a snapshot can keep its bytes."""
         path = self.path(epoch)
         with self._explained(epoch):
-            if not path.exists():
+            if not presence.exists(path):
                 return
             with path.open("r+b") as file:
                 file.write(bytes(path.stat().st_size))

@@ -5,6 +5,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.identity import peer_id_in, peer_id_text
 from veil.base.types import Obj
 from veil.cli.diagnosis import block_checks
@@ -51,7 +52,7 @@ def not_admitted(answers: OperatorAnswers) -> CheckResult:
 
 def unfinished(directory: Path, answers: OperatorAnswers) -> list[CheckResult]:
     """Returns a warning if a member still lacks the kubeconfig, which its command writes once the node runs."""
-    if (directory / "kubeconfig").exists():
+    if presence.exists(directory / "kubeconfig"):
         return []
     message = f"this machine is a member of {answers.charter.cluster}, and is still being set up"
     return [CheckResult("founding", Level.WARN, message, _resume(answers))]

@@ -19,6 +19,7 @@ import aiohttp
 import msgspec
 
 from veil.base.outbound.proxies import ProxyRoute, route_to
+from veil.base.outbound.trust import trust_for
 from veil.base.types import Clock, SystemClock
 from veil.cluster.chain.endpoints import refusals
 from veil.cluster.chain.endpoints.deadline import call_deadline
@@ -301,7 +302,10 @@ class Rpc:
             self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=reads_netrc)  # noqa: TID251 - VEIL_CHAIN_RPC
         proxy, proxy_headers, login = ProxyRoute(None, None, {}) if self.is_local else route_to(self.url)
         headers = {"Content-Type": "application/json", **login}
-        async with self._session.post(self.url, data=data, headers=headers, proxy=proxy, proxy_headers=proxy_headers) as response:
+        trust = trust_for(self.url)
+        async with self._session.post(
+            self.url, data=data, headers=headers, ssl=trust, proxy=proxy, proxy_headers=proxy_headers
+        ) as response:
             return response.status, response.headers, await response.read()
 
 

@@ -12,6 +12,7 @@ import aiohttp
 import msgspec
 
 from veil.base.concurrency.loops import Backoff
+from veil.base.outbound.trust import trust_for
 from veil.cluster.chain.events.pace import PollPace
 
 logger = logging.getLogger(__name__)
@@ -59,7 +60,7 @@ async def hear_new_heads(url: str, pace: PollPace) -> None:
 async def _listen(session: aiohttp.ClientSession, url: str, pace: PollPace, backoff: Backoff) -> None:  # noqa: TID251 - VEIL_CHAIN_RPC
     """Raises TypeError when the connection ends, and ValueError for a refusal or a message of another form."""
     timeout = aiohttp.ClientWSTimeout(ws_close=CLOSE_S)
-    async with session.ws_connect(url, timeout=timeout, max_msg_size=MESSAGE_MAX_BYTES) as socket:
+    async with session.ws_connect(url, ssl=trust_for(url), timeout=timeout, max_msg_size=MESSAGE_MAX_BYTES) as socket:
         await socket.send_json(SUBSCRIBE)
         msgspec.json.decode(await socket.receive_str(), type=_Subscribed)
         with pace.announcements():

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.types import Address
 from veil.cluster.chain.events.logs import RawLog
 from veil.cluster.chain.ports import RegistryHead
@@ -49,7 +50,7 @@ class Unproven:
         stored: list[RawLog] = []
         last = tip
         try:
-            lines = self._path.read_bytes().splitlines() if self._path and self._path.exists() else []
+            lines = self._path.read_bytes().splitlines() if self._path and presence.exists(self._path) else []
             if lines and msgspec.json.decode(lines[0], type=_Begin) == self._begin(tip, head):
                 for line in lines[1:]:
                     part = msgspec.json.decode(line, type=_Part)

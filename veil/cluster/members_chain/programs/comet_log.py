@@ -3,6 +3,8 @@
 import os
 from pathlib import Path
 
+from veil.base import presence
+
 _FOLDER = "data/cs.wal"
 
 
@@ -21,7 +23,7 @@ def drop_torn_record(home: Path) -> None:
     A record has four bytes of checksum, four of length, and its content.
     """
     path = home / _FOLDER / "wal"
-    data = path.read_bytes() if path.exists() else b""
+    data = path.read_bytes() if presence.exists(path) else b""
     intact_bytes = 0
     while (end := intact_bytes + 8 + int.from_bytes(data[intact_bytes + 4 : intact_bytes + 8])) <= len(data):
         intact_bytes = end

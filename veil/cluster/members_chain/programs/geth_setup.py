@@ -6,6 +6,7 @@ import subprocess
 from contextlib import suppress
 from typing import Any
 
+from veil.base import presence
 from veil.base.durable import make_folder, replace_file
 from veil.base.processes import subprocesses
 from veil.cluster.members_chain.files import ChainFiles
@@ -37,7 +38,7 @@ async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     """Makes geth's database unless it is there. Raises ChainUnavailable, OSError."""
     genesis_file = files.geth / "genesis.json"
     config_file = files.geth / "config.toml"
-    if config_file.exists():
+    if presence.exists(config_file):
         return
     with suppress(FileNotFoundError):
         shutil.rmtree(files.geth.resolve())

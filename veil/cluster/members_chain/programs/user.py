@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import make_folder
 from veil.base.processes import subprocesses
 from veil.cluster.members_chain.files import ChainFiles, short_path
@@ -97,11 +98,11 @@ def lay_out(files: ChainFiles, user: ProgramsUser) -> None:
     user.give_folder(files.programs)
     convert_folder(files.root, files.programs, user.acting_on)
     for socket in (files.geth_socket, files.comet_socket):
-        if not socket.is_symlink():
+        if not presence.is_symlink(socket):
             socket.unlink(missing_ok=True)
             socket.symlink_to(Path(files.programs.name, socket.name))
 
 
 def runs_as_root(files: ChainFiles) -> bool:
     """True if root has opened geth's socket."""
-    return files.geth_socket.exists() and files.geth_socket.stat().st_uid == 0
+    return presence.exists(files.geth_socket) and files.geth_socket.stat().st_uid == 0

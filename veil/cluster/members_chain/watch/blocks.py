@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Clock
 from veil.cluster.members_chain.application import ChainApplication
@@ -126,7 +127,7 @@ class BlockWatch:
         self._store(ChainVerdict(service_release(), stopped_at, cut_off, self._application.peer_ahead_s))
 
     def _store(self, verdict: ChainVerdict) -> None:
-        if verdict == self._verdict and self._path.exists():
+        if verdict == self._verdict and presence.exists(self._path):
             return
         if verdict.stopped_at not in (None, self._verdict.stopped_at):
             log.warning("no block follows block %d: see `veil chain status`", verdict.stopped_at)

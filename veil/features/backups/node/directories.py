@@ -7,6 +7,8 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
+
 FOLDERS_MAX = 256
 """A claim with more folders than this has data, whatever is in them."""
 
@@ -22,7 +24,7 @@ def is_empty(directory: Path) -> bool:
 
 def place_aside(directory: Path, now_ms: int) -> Path | None:
     """Returns where to move the present data, which is then kept like a deleted claim's; None if there is no data."""
-    if not directory.is_dir() or not any(directory.iterdir()):
+    if not presence.is_dir(directory) or not any(directory.iterdir()):
         return None
     home = directory.parent.with_name(f"{directory.parent.name}.before-{now_ms}")
     home.mkdir(mode=0o700, exist_ok=True)

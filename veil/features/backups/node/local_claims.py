@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.types import PeerId, ReplicaKey, namespace_of
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.features.backups.messages import BackupOrder
@@ -119,7 +120,7 @@ class LocalClaims:
         await asyncio.to_thread(self._made.require_disk)
         directory = self.directory(claim)
         if in_share := is_lent(directory.parent):
-            if not directory.parent.exists():
+            if not presence.exists(directory.parent):
                 raise NotFound(NO_DISK, hint=HINT)
             directory = directory.resolve()
         return LocalClaim(proof=CHECKED, repository=repository, directory=directory, in_share=in_share)
@@ -151,7 +152,7 @@ class LocalClaims:
             instances = [instance for instance in self._desired().values() if instance.namespace == claim.namespace]
             return any("claim" in volume for instance in instances for volume in instance.spec.get("volumes") or ())
 
-        if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _wait_until(has_replica, within_s):
+        if not await asyncio.to_thread(presence.is_dir, self.directory(claim)) and not await _wait_until(has_replica, within_s):
             raise Forbidden("it has not accepted a workload with data of this namespace", hint="start one that uses the claim")
 
     async def while_here(self, claim: ClaimAddress, work: asyncio.Future[Any], *, held: bool) -> None:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 from weakref import WeakValueDictionary
 
+from veil.base import presence
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.outbound.hosts import Hosts
 from veil.base.settings.groups import BackupSettings
@@ -73,7 +74,7 @@ class BackupEngine:
         repository = claim.repository
         directory = claim.directory
         async with self._turn(repository):
-            if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
+            if not await asyncio.to_thread(lambda: presence.is_dir(directory) and not presence.is_symlink(directory)):
                 raise BackupFailed(BackupReason.NO_DATA, "the claim has no directory on this node")
             async with self._session(repository, self._settings.timeout_s, own=own, create=True) as session:
                 result = await make_copy(session, directory, keep=keep, series=series, progress=progress or _unobserved)
@@ -153,7 +154,7 @@ class BackupEngine:
             for leftover in self._home.glob("run-*"):
                 remove_tree(leftover)
             file = self._home / "identity"
-            if not file.exists() or not file.stat().st_size:
+            if not presence.exists(file) or not file.stat().st_size:
                 file.write_text(secrets.token_hex(16))
             self._identity = file.read_bytes()
         return "veil-" + hmac.new(self._identity, repository.address.encode(), "sha256").hexdigest()[:16]

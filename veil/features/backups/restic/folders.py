@@ -5,6 +5,7 @@ The Secret has to name such a folder itself. If it could name a path below, one 
 
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.settings.groups import BackupSettings
 from veil.features.backups.restic.failures import BackupFailed, BackupReason
 from veil.features.backups.restic.repositories import ClaimRepository
@@ -24,12 +25,12 @@ def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, 
         path = folder.resolve(strict=True)
         for name in (repository.namespace, repository.claim):
             path /= name
-            if path.is_symlink():
+            if presence.is_symlink(path):
                 raise BackupFailed(BackupReason.FORBIDDEN, f"{repository.address} leads through a link", hint="remove the link")
             if create:
                 path.mkdir(mode=0o700, exist_ok=True)
-        if (path / "config").exists() or not any(path.glob("keys/*")):
-            return path if path.exists() else None
+        if presence.exists(path / "config") or not any(path.glob("keys/*")):
+            return path if presence.exists(path) else None
     except OSError as error:
         raise BackupFailed(
             BackupReason.REPOSITORY_FULL if "space" in str(error.strerror) else BackupReason.UNREACHABLE,

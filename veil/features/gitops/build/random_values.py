@@ -68,7 +68,7 @@ def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, O
     A GitSource's credentials stay masked: a chart could copy them into any other field.
     """
     objects = {identity: deepcopy(given.obj) for identity, given in drawn.items() if given.random}
-    fields = []
+    fields: list[tuple[Any, ...]] = []
     for identity, obj in objects.items():
         if withheld_from(live.get(identity)) & {"spec", "template"}:
             raise RenderFailed(

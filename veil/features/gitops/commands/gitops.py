@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.base import presence
 from veil.base.types import LABEL_GITSOURCE
 from veil.client.command_line.comparing import DIFFERENT, Comparing, show
 from veil.client.command_line.connection import NodeConnection, namespace_option, parse_duration
@@ -35,7 +36,7 @@ def install() -> None:
     from veil.features.gitops.render.install import PINNED, install_pinned, pinned_path
 
     for name, pinned in PINNED.items():
-        if not pinned_path(name).exists():
+        if not presence.exists(pinned_path(name)):
             with progress(f"fetching {name} {pinned.version}"):
                 install_pinned(name)
         click.echo(f"{name} {pinned.version} is installed: {pinned_path(name)}")

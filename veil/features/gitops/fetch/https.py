@@ -7,6 +7,7 @@ from urllib.parse import urljoin, urlsplit
 
 from yarl import URL
 
+from veil.base.outbound.trust import trusting
 from veil.errors import AuthenticationFailed, CertificateUntrusted, ConfigInvalid, GitUnavailable, RepositoryNotFound, VeilError
 from veil.features.gitops.fetch.address import Remote
 from veil.features.gitops.fetch.redaction import redacted
@@ -26,7 +27,7 @@ _NONE_GIVEN = "check the URL; a private repository needs spec.credentials with a
 def trust(ca: str) -> ssl.SSLContext:
     """Returns one context for each authority, because connections are pooled by it, and making one takes 20 ms."""
     try:
-        return ssl.create_default_context(cadata=ca or None)
+        return trusting(cadata=ca or None)
     except (ssl.SSLError, ValueError) as error:
         raise ConfigInvalid("the certificates of the source cannot be read", hint="give them as PEM") from error
 

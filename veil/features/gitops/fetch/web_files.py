@@ -10,6 +10,7 @@ from yarl import URL
 
 from veil.base.outbound.hosts import Hosts
 from veil.base.outbound.sessions import Requests
+from veil.base.outbound.trust import trusting
 from veil.base.types import Secret
 from veil.errors import DigestMismatch, InvalidInput
 from veil.features.gitops.fetch import https
@@ -54,7 +55,7 @@ def _trust(ca: str, *, is_own: bool) -> ssl.SSLContext:
     """Returns the TLS context for a server. Another server with a repository's archives may also have a public authority."""
     if is_own or not ca:
         return https.trust(ca)
-    context = ssl.create_default_context()
+    context = trusting()
     context.load_verify_locations(cadata=ca)
     return context
 

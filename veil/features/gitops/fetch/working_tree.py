@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.outbound.hosts import Hosts
 from veil.base.settings.values import hosts
 from veil.errors import FieldError, ManifestInvalid, NotFound
@@ -62,7 +63,7 @@ def _repository_of(folder: Path) -> Path:
     """Returns the root of the folder's repository. Outside a repository that is ``/``, so any other folder can be named."""
     absolute = folder.resolve()
     return next(
-        (candidate for candidate in (absolute, *absolute.parents) if (candidate / ".git").exists()), Path(absolute.anchor)
+        (candidate for candidate in (absolute, *absolute.parents) if presence.exists(candidate / ".git")), Path(absolute.anchor)
     )
 
 
@@ -105,7 +106,7 @@ class WorkingTree:
         if not real.is_relative_to(self.root):
             raise _invalid(path, "is a link out of the repository")
         inside = [real, *real.parents]
-        if any((folder / ".git").exists() for folder in inside[: inside.index(self.root)]):
+        if any(presence.exists(folder / ".git") for folder in inside[: inside.index(self.root)]):
             raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository with another GitSource")
         return self.path_of(real)
 
@@ -114,7 +115,7 @@ class WorkingTree:
             return EntryKind.LINK
         if not entry.is_dir():
             return EntryKind.FILE
-        return EntryKind.SUBMODULE if (Path(entry.path) / ".git").exists() else EntryKind.FOLDER
+        return EntryKind.SUBMODULE if presence.exists(Path(entry.path) / ".git") else EntryKind.FOLDER
 
 
 def _invalid(path: str, message: str, *, hint: str = "") -> ManifestInvalid:

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Any
 
+from veil.base import presence
 from veil.base.confinement import jail, landlock
 from veil.base.processes import libc, subprocesses
 from veil.errors import InvalidInput, LimitExceeded
@@ -55,7 +56,7 @@ class RenderPrograms:
         return self._path_of(name) is not None
 
     def _path_of(self, name: str) -> str | None:
-        if self.search_path is None and name in PINNED and pinned_path(name).exists():
+        if self.search_path is None and name in PINNED and presence.exists(pinned_path(name)):
             return str(pinned_path(name))
         return shutil.which(name, path=self.search_path)
 

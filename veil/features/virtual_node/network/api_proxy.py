@@ -11,6 +11,7 @@ import ssl
 from pathlib import Path
 from urllib.parse import unquote
 
+from veil.base.outbound.trust import trusting
 from veil.base.processes import libc
 from veil.features.virtual_node.network.link import DUMMY_TOKEN
 from veil.host.uplink.frames import BODY_MAX_BYTES
@@ -64,7 +65,7 @@ class ApiProxy:
 
     def __init__(self, pem: str, server: tuple[str, int], account: Path = ACCOUNT) -> None:
         self._serving = serving_context(pem)
-        self._client_context = ssl.create_default_context(cafile=account / "ca.crt")
+        self._client_context = trusting(cafile=account / "ca.crt")
         self._server = server
         self._account = account
         self._requests: set[asyncio.Task[None]] = set()

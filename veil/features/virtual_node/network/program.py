@@ -8,10 +8,10 @@ import os
 import resource
 import signal
 import socket
-import ssl
 from collections.abc import Mapping
 from functools import partial
 
+from veil.base.outbound.trust import trusting
 from veil.features.virtual_node.network.api_proxy import ApiProxy
 from veil.features.virtual_node.network.link import RULES, SERVER_NAME, StandInRules, end_when_silent, is_allowed, read_piece
 from veil.host.uplink.frames import CATCH_ALL, PORTS, TCP, FlowTarget, ports_in
@@ -34,7 +34,7 @@ class StandIn:
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._environment = environment
         self._address = next(address for address in environment["OWN_ADDRESSES"].split(",") if ":" not in address)
-        self._context = ssl.create_default_context(cadata=environment["LINK_AUTHORITY"])
+        self._context = trusting(cadata=environment["LINK_AUTHORITY"])
         self._flows = Multiplexer(self._dial, self._on_notice, is_host=False)
         self._listeners: dict[tuple[int, int], FlowListener] = {}
         self._rules: StandInRules | None = None

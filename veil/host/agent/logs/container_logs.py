@@ -15,6 +15,7 @@ from collections.abc import AsyncGenerator, Callable
 from pathlib import Path
 from threading import Lock
 
+from veil.base import presence
 from veil.base.types import Clock, LogOptions
 from veil.errors import InvalidInput, NotFound
 from veil.host.agent.logs import last_words
@@ -102,7 +103,7 @@ class Logs:
 
     def instances(self) -> set[str]:
         """Returns the Instances that have logs here, but for the spared ones."""
-        return {path.name for path in self.paths.root.iterdir()} - self.spared if self.paths.root.is_dir() else set()
+        return {path.name for path in self.paths.root.iterdir()} - self.spared if presence.is_dir(self.paths.root) else set()
 
     def adopt(self) -> None:
         """Registers the log files that an earlier agent has left. Blocks."""
@@ -124,7 +125,7 @@ class Logs:
     def containers(self, instance: str) -> list[str]:
         """Returns the containers of an Instance that have logs here."""
         home = self.paths.instance(instance)
-        return sorted(path.name for path in home.iterdir()) if home.is_dir() else []
+        return sorted(path.name for path in home.iterdir()) if presence.is_dir(home) else []
 
     def choose(self, instance: str, container: str) -> str:
         """Returns the container meant: a name that has logs here, or the only one. Raises NotFound, InvalidInput."""
@@ -173,7 +174,7 @@ class Logs:
         """
         paths = [self.paths.stream(instance, options.container, stream) for stream in STREAMS]
         if options.previous:
-            paths = [aside for aside in map(previous_of, paths) if aside.exists()]
+            paths = [aside for aside in map(previous_of, paths) if presence.exists(aside)]
             if not paths:
                 raise NotFound(f"container {options.container} has no log of an earlier run", hint="leave out --previous")
         files = [self._reader(path, timestamps=options.timestamps) for path in paths]
@@ -207,7 +208,7 @@ def _move(log: Path, to: Path) -> None:
     """Moves a log with its index; what was at the target is gone, also when there is nothing to move."""
     for file, target in ((log, to), (index_path(log), index_path(to))):
         target.unlink(missing_ok=True)
-        if file.exists():
+        if presence.exists(file):
             file.replace(target)
 
 
@@ -232,7 +233,7 @@ def rotate(path: Path, now_s: float) -> None:
     for number in range(LOG_FILES_MAX - 1, 1, -1):
         _move(rotated(path, number - 1), rotated(path, number))
     newest = rotated(path, 1)
-    if (index := index_path(path)).exists():
+    if presence.exists(index := index_path(path)):
         shutil.copyfile(index, index_path(newest))
     _copy(path, newest)
     LogIndex(newest).observe(now_s)

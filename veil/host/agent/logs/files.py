@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from veil.base import presence
+
 LOG_FILES_MAX = 5
 """A log has the file that is written to and four predecessors, as with the kubelet."""
 
@@ -13,7 +15,7 @@ def rotated(log: Path, number: int) -> Path:
 
 def predecessors(log: Path) -> list[Path]:
     """Returns the rotated files of a log that exist, the oldest first."""
-    return [path for number in range(LOG_FILES_MAX - 1, 0, -1) if (path := rotated(log, number)).exists()]
+    return [path for number in range(LOG_FILES_MAX - 1, 0, -1) if presence.exists(path := rotated(log, number))]
 
 
 def previous_of(log: Path) -> Path:

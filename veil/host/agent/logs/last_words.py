@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file, replacing
 from veil.host.agent.logs.files import previous_of
 from veil.model.wire.peers.containers import LAST_WORDS_MAX_BYTES
@@ -35,7 +36,7 @@ def keep(path: Path) -> None:
     For a guest, another organisation's replica, ``path`` can be a link into its folder on the guests' file system, so that what
     it writes counts against the lent share. That folder ends with the Instance, and the message has to stay with the kept logs.
     """
-    if path.is_symlink():
+    if presence.is_symlink(path):
         with suppress(OSError), replacing(path) as file:  # a full disk must not keep the Instance from ending
             file.write(read(path))
 

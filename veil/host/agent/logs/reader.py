@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.agent.logs.files import LOG_FILES_MAX, predecessors, rotated
 from veil.host.agent.logs.index import arrived_s, load, offset_since
 
@@ -42,7 +43,7 @@ class LogReader:
         """Moves to where reading begins. A file that does not exist yet is read from its beginning."""
         with self._lock:
             self._seen_rotations = self._rotations()
-            if not self._path.exists():
+            if not presence.exists(self._path):
                 return
             self._parts = [_Part(path) for path in (*predecessors(self._path), self._path)]
         first = 0
@@ -87,14 +88,14 @@ class LogReader:
             missed = self._rotations() - self._seen_rotations
             self._seen_rotations += missed
             if not self._parts:
-                if self._path.exists():
+                if presence.exists(self._path):
                     self._parts = [_Part(self._path)]
                 return
             if missed:
                 cut = self._parts.pop()
                 cut.file.close()
                 for number in range(min(missed, LOG_FILES_MAX - 1), 0, -1):
-                    if (path := rotated(self._path, number)).exists():
+                    if presence.exists(path := rotated(self._path, number)):
                         self._parts.append(_Part(path, cut.offset if number == missed else 0))
                 self._parts.append(_Part(self._path))
 

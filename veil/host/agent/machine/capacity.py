@@ -7,6 +7,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.base import presence
 from veil.base.types import NOTHING, Clock, Figures
 from veil.host.agent.machine.promises import PromisedCapacity
 
@@ -132,7 +133,7 @@ def disk_in_use_bytes(path: Path) -> int:
 
 
 def _cgroup_limits() -> list[int]:
-    texts = [path.read_text().strip() for path in _CGROUP_MEMORY if path.is_file()]
+    texts = [path.read_text().strip() for path in _CGROUP_MEMORY if presence.is_file(path)]
     return [int(text) for text in texts if text.isdecimal()]
 
 

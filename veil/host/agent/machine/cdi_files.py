@@ -15,6 +15,8 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
+from veil.base import presence
+
 FILE_MAX_BYTES = 4 << 20
 """The file of eight NVIDIA cards has some 50 KiB."""
 
@@ -119,7 +121,7 @@ def read_folders(folders: Sequence[Path]) -> tuple[list[CdiDevice], list[str]]:
 
 def _devices_in(folder: Path, problems: list[str]) -> Iterator[CdiDevice]:
     try:
-        paths = sorted(path for path in folder.iterdir() if path.suffix in (".json", ".yaml") and not path.is_dir())
+        paths = sorted(path for path in folder.iterdir() if path.suffix in (".json", ".yaml") and not presence.is_dir(path))
     except FileNotFoundError:
         return
     except OSError as error:
@@ -135,7 +137,7 @@ def _devices_in(folder: Path, problems: list[str]) -> Iterator[CdiDevice]:
 
 
 def _read(path: Path) -> CdiFile:
-    if path.stat().st_size > FILE_MAX_BYTES or not path.is_file():
+    if path.stat().st_size > FILE_MAX_BYTES or not presence.is_file(path):
         raise ValueError(f"it is no regular file of at most FILE_MAX_BYTES={FILE_MAX_BYTES}")
     return parse(path.read_text(encoding="utf-8-sig"))
 

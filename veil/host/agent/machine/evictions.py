@@ -12,6 +12,7 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.types import Clock, ReplicaKey
 from veil.errors import ContainerFailed, NotFound, RuntimeUnavailable, VeilError
 from veil.host.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, Trouble, after_failure
@@ -141,7 +142,7 @@ class Evictions:
         size_bytes = self._volumes.guests.lent_bytes()
         specs = [planned.spec for plan in plans.values() for planned in plan.everything]
         for spec in specs:
-            if spec.stdout.parent.exists():  # it got its image, perhaps before the share or from an earlier agent
+            if presence.exists(spec.stdout.parent):  # it got its image, perhaps before the share or from an earlier agent
                 self._images.of_guests.setdefault(full_name(spec.image), self._clock.monotonic_s())
         await self._images.collect_of_guests([spec.image for spec in specs], size_bytes)
         allowed_bytes = self.account.allowed_bytes()
@@ -216,7 +217,7 @@ class Evictions:
 
     def adopt(self) -> None:
         """Reads the marks that an earlier agent has left. Blocks."""
-        if self._marks.is_dir():
+        if presence.is_dir(self._marks):
             self._marked = {path.name: path.read_text() for path in self._marks.iterdir()}
 
     def mark(self, key: ReplicaKey, eviction: Eviction) -> None:

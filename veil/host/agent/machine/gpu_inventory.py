@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import InvalidInput
 from veil.host.agent.machine.cdi_files import CdiDevice, ContainerEdits, MountEdit, NodeEdit, read_folders
 from veil.host.agent.machine.nvml import NvidiaCard, NvmlAway, read_nvml
@@ -261,7 +262,7 @@ def _without_file(cards: Iterable[NvidiaCard], dev: Path) -> tuple[list[Gpu], st
     problem = ""
     for card in cards:
         try:
-            common = edits_of(dev / name for name in _CONTROL_DEVICES if (dev / name).exists())
+            common = edits_of(dev / name for name in _CONTROL_DEVICES if presence.exists(dev / name))
             edits = edits_of([dev / f"nvidia{card.minor}"])
         except ValueError as error:
             problem = f"{error}: run nvidia-modprobe, or nvidia-smi once"

@@ -25,6 +25,7 @@ from typing import Any
 
 import msgspec
 
+from veil.base import presence
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.base.settings.values import Destination
@@ -340,7 +341,7 @@ class Networks:
     async def keep_files_in(self, folder: Path, network: Network) -> None:
         """Moves the files that containers mount to ``folder``, before the first one is made. Raises OSError."""
         for mount in network.mounts:
-            if not mount.source.is_symlink():
+            if not presence.is_symlink(mount.source):
                 async with self._naming:
                     link(mount.source, Path(shutil.copy(mount.source, folder)))
 
@@ -372,7 +373,7 @@ class Networks:
     async def remove(self, instance: str) -> None:
         """Removes an Instance's network, if it has one. Raises ContainerFailed, NotFound."""
         home = self.home(instance)
-        if not home.exists():
+        if not presence.exists(home):
             return
         async with self._locks[instance]:
             await self._read()
@@ -430,7 +431,7 @@ class Networks:
 
     def instances(self) -> set[str]:
         """Returns the Instances that have a network directory here."""
-        return {path.name for path in self._root.iterdir() if path.is_dir()} if self._root.is_dir() else set()
+        return {path.name for path in self._root.iterdir() if presence.is_dir(path)} if presence.is_dir(self._root) else set()
 
     def _check(self, network: Network) -> None:
         published = {instance: record.ports for instance, record in self._records.items()} | self._attaching
@@ -504,7 +505,7 @@ class Networks:
     async def _attach(self, network: Network, way: Links | cni.Plugins) -> None:
         """Makes and attaches a network. It first removes what a killed attempt has left, so that nothing is attached twice."""
         home = network.home
-        if home.exists():
+        if presence.exists(home):
             await self._detach(home, self._forget(home.name))
             await asyncio.to_thread(self._clear, home)
         await asyncio.to_thread(self._make, network, way)
@@ -561,7 +562,7 @@ class Networks:
 
     async def _detach(self, home: Path, record: _Record | None) -> None:
         namespace = home / NAMESPACE
-        way = self._ways.links if (home / LINKED).exists() else self._ways.bridge
+        way = self._ways.links if presence.exists(home / LINKED) else self._ways.bridge
         if record is not None:
             ports = record.ports
             result = record.result
@@ -630,7 +631,7 @@ class Networks:
 
     def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
         """Writes the hosts files. The lines of the others are the same for all readers on links, and for all on the bridge."""
-        fixed = {instance for instance in neighbours if (self.home(instance) / FIXED_HOSTS).exists()}
+        fixed = {instance for instance in neighbours if presence.exists(self.home(instance) / FIXED_HOSTS)}
         lines_by_way = {
             on_bridge: {
                 instance: [host_line(record.address, name) for name in _host_names(record, on_bridge=on_bridge)]

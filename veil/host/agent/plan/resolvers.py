@@ -12,6 +12,7 @@ from ipaddress import IPv4Address, ip_address
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.model.kube_rules.pod_names import NDOTS, searched_domains
 from veil.model.rollout.names import ZONE
 from veil.model.wire.names import is_host_name
@@ -83,8 +84,8 @@ def wishes_of(template: Mapping[str, Any]) -> Wishes:
 
 def resolv_conf(machine: Path = MACHINE, behind_systemd: Path = BEHIND_SYSTEMD) -> str:
     """Returns the resolv.conf for a container on the shared bridge. Blocks. Raises OSError."""
-    text = machine.read_text(errors="replace") if machine.exists() else ""
-    if _servers(text.splitlines()) == [SYSTEMD] and behind_systemd.exists():
+    text = machine.read_text(errors="replace") if presence.exists(machine) else ""
+    if _servers(text.splitlines()) == [SYSTEMD] and presence.exists(behind_systemd):
         text = behind_systemd.read_text(errors="replace")
     lines = text.splitlines()
     reached = [server for server in _servers(lines) if _is_reached(server)]
@@ -100,7 +101,7 @@ def names_conf(gateway: IPv4Address, namespace: str, *, own: bool, as_kubelet: b
     The operator's own namespaces also get the company's short names.
     """
     searched = [*searched_domains(namespace)] if as_kubelet else [f"{namespace}.{ZONE}"]
-    if own and machine.exists():
+    if own and presence.exists(machine):
         lines = [line.split() for line in machine.read_text(errors="replace").splitlines()]
         searched += next((words[1:] for words in reversed(lines) if words[:1] in (["search"], ["domain"])), [])
     return f"nameserver {gateway}\nsearch {' '.join(searched)}\n" + (f"options ndots:{NDOTS}\n" if as_kubelet else "")

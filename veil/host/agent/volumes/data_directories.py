@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.types import Clock
 from veil.host.agent.volumes.guest_disk import is_lent
 from veil.host.agent.volumes.made_claims import MadeClaims
@@ -51,15 +52,15 @@ class DataDirectories:
     def sync(self, kept: KeptData) -> None:
         """Removes the expired directories. Marks, and later removes, the folders that do not stay. Raises OSError."""
         self._made.complete(kept.here)
-        for path in (path for path in kept.expired if (self._root / path).is_dir()):
+        for path in (path for path in kept.expired if presence.is_dir(self._root / path)):
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)
-        for home in filter(Path.is_dir, self._root.glob("[!.]*")):
+        for home in filter(presence.is_dir, self._root.glob("[!.]*")):
             mark = home / MARK
             now_s = self._clock.now_s()
             if home.name in kept.homes:
                 mark.unlink(missing_ok=True)
-            elif not mark.exists() or not (since := mark.read_text()):  # empty: this node died as it wrote it
+            elif not presence.exists(mark) or not (since := mark.read_text()):  # empty: this node died as it wrote it
                 mark.write_text(str(int(now_s)))
             elif now_s - float(since) >= KEPT_S:
                 log.info("removed the data of a deleted workload: %s", home.name[:16])

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.agent.volumes.files import VolumeFile, opened_folder, put_file
 from veil.host.runtime.machine.disk_use import remove_tree
 
@@ -28,14 +29,14 @@ def top_name(path: str) -> str:
 def is_plain(volume: Path, path: str) -> bool:
     """True if the top name of ``path`` exists, and is no link."""
     top = volume / top_name(path)
-    return os.path.lexists(top) and not top.is_symlink()
+    return os.path.lexists(top) and not presence.is_symlink(top)
 
 
 def publish(volume: Path, files: Mapping[str, VolumeFile]) -> None:
     """Makes ``..data`` lead to exactly these files, unless it does. Raises OSError."""
     digest = hashlib.sha256(repr(sorted(files.items())).encode()).hexdigest()
     note = volume.with_name(f".{volume.name}.digest")  # beside the volume, where no container can change it
-    if note.exists() and note.read_text() == digest:
+    if presence.exists(note) and note.read_text() == digest:
         return
     note.write_text("")
     scratch = Path(tempfile.mkdtemp(dir=volume.parent))

@@ -7,6 +7,7 @@ import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import NotFound
 from veil.host.agent.volumes.nfs import answers
 from veil.host.datasets.rules import Dataset
@@ -34,7 +35,7 @@ def check_folder(
 def mount_dataset(dataset: Dataset, point: Path) -> None:
     """Mounts ``dataset`` at ``point``, unless it is there already. Blocks. Raises NotFound, OSError."""
     check_folder(dataset)
-    if point.exists() and os.path.samestat(point.stat(), dataset.path.stat()):
+    if presence.exists(point) and os.path.samestat(point.stat(), dataset.path.stat()):
         return
     unmount_below(point)
     point.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -19,6 +19,7 @@ from threading import Lock
 from typing import Any
 from uuid import UUID
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.base.types import ObjectId
 from veil.errors import Forbidden, NotFound
@@ -65,12 +66,12 @@ GROUP_READS = 0o440
 NOWHERE = Path("/dev/null/nowhere")
 """This path is the source of a volume that this node does not have for an Instance."""
 
-_TYPES: Mapping[str, Callable[[Path], bool]] = {
-    "Directory": Path.is_dir,
-    "File": Path.is_file,
-    "Socket": Path.is_socket,
-    "CharDevice": Path.is_char_device,
-    "BlockDevice": Path.is_block_device,
+_TYPES: Mapping[str, int] = {
+    "Directory": stat.S_IFDIR,
+    "File": stat.S_IFREG,
+    "Socket": stat.S_IFSOCK,
+    "CharDevice": stat.S_IFCHR,
+    "BlockDevice": stat.S_IFBLK,
 }
 
 
@@ -331,7 +332,7 @@ class Volumes:
 
     def guest_folder(self, instance: str) -> GuestFolder | None:
         """Returns an Instance's folder on the guests' file system; None if it writes on the host's disk. Does not block."""
-        return GuestFolder(self.guests.folder(INSTANCES, instance)) if (self.home(instance) / "disk").is_symlink() else None
+        return GuestFolder(self.guests.folder(INSTANCES, instance)) if presence.is_symlink(self.home(instance) / "disk") else None
 
     def is_on_failed_disk(self, instance: str, volumes: Iterable[Volume]) -> bool:
         """True if the guests' file system has failed, and has files of the Instance. Does not block."""
@@ -376,7 +377,7 @@ class Volumes:
         """
         with self._instances[instance]:
             for volume in volumes:
-                if volume.kind is not VolumeKind.SECRET or not volume.source.is_dir():
+                if volume.kind is not VolumeKind.SECRET or not presence.is_dir(volume.source):
                     continue
                 is_writable = _is_writable(volume)
                 if volume.files and is_writable:
@@ -386,7 +387,7 @@ class Volumes:
                     layout = [path.name for path in volume.source.glob("..*") if volume.has_data_link]
                     points = [path for path, is_file in volume.places.items() if is_file]
                     keep_only(volume.source, {*volume.files, *points, *layout})
-                    if volume.copies.is_dir():
+                    if presence.is_dir(volume.copies):
                         keep_only(volume.copies, volume.files)
 
     def write_hosts(self, file: HostsFile) -> None:
@@ -405,7 +406,7 @@ class Volumes:
                 continue
             if volume.in_memory:
                 self._memory(instance, memory_bytes)
-            if not volume.source.is_dir():
+            if not presence.is_dir(volume.source):
                 volume.source.mkdir(parents=True)
                 volume.source.chmod(0o755 if volume.files else 0o777)
                 if volume.kind is VolumeKind.EMPTY_DIR and volume.file_group is not None and os.geteuid() == 0:
@@ -422,7 +423,7 @@ class Volumes:
         """Removes an Instance's volumes, if it has any. With ``for_good`` also all that it has on the guests' file system."""
         home = self.home(instance)
         with self._instances[instance]:
-            if home.exists():
+            if presence.exists(home):
                 with self._lock:
                     self._unmake_memory(home)
                     forget_parts(home / PARTS)  # first, or the tree's removal would delete data that has to stay
@@ -453,9 +454,9 @@ class Volumes:
             return self.nfs.check(volume.source)
         if not self.are_allowed((volume,)):
             raise Forbidden(f"volume {volume.name}: this node does not allow its path", hint="set VEIL_HOST_PATHS on the node")
-        if not volume.source.exists():
+        if not presence.exists(volume.source):
             raise NotFound(f"volume {volume.name}: its path does not exist on this node", hint="create it")
-        if volume.must_be and not _TYPES[volume.must_be](volume.source):
+        if volume.must_be and presence.kind_of(volume.source) != _TYPES[volume.must_be]:
             raise NotFound(
                 f"volume {volume.name}: its path is not a {volume.must_be} on this node",
                 hint="set another type, or leave the type out",
@@ -466,14 +467,14 @@ class Volumes:
         point = self.home(instance) / "memory"
         point.mkdir(parents=True, exist_ok=True, mode=0o700)
         marker = point / ".mounted"
-        if not marker.exists():  # the marker lies in the tmpfs, and so vanishes with it
+        if not presence.exists(marker):  # the marker lies in the tmpfs, and so vanishes with it
             self._make_memory(point, memory_bytes or MEMORY_DEFAULT_BYTES)
             marker.touch()
 
 
 def _write(path: Path, content: bytes, mode: int) -> None:
     """Writes a file whole or not at all, and leaves one alone that has this content, because containers may be reading it."""
-    if path.exists() and path.read_bytes() == content:
+    if presence.exists(path) and path.read_bytes() == content:
         return
     with replacing(path) as file:
         file.write(content)

@@ -18,6 +18,7 @@ from pathlib import Path
 from threading import Lock
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.durable import make_folder, sync_folder
 from veil.base.processes import subprocesses
 from veil.base.types import ObjectId
@@ -79,8 +80,8 @@ class GuestClaims:
         """
         for directory in directories:
             home = directory.parent
-            if as_guest and not home.is_symlink() and home.name not in self._moves:
-                if not home.exists():
+            if as_guest and not presence.is_symlink(home) and home.name not in self._moves:
+                if not presence.exists(home):
                     self._begin(home.name, self._make, directory)
                 elif not self._is_held(home.name):
                     self._begin(home.name, self._move, home)
@@ -119,10 +120,10 @@ class GuestClaims:
             for name in self._guests.names(CLAIMS):
                 if not os.path.lexists(self._root / name):
                     self._link(self._root / name, name)
-                elif not (self._root / name).is_symlink():
+                elif not presence.is_symlink(self._root / name):
                     self._put_aside(name)
             for home in self._root.glob("*"):
-                if is_lent(home) and not home.exists() and self._guests.disk.is_mounted():
+                if is_lent(home) and not presence.exists(home) and self._guests.disk.is_mounted():
                     home.unlink(missing_ok=True)  # its claims still count as missing, and a backup can take its place
         finally:
             self._copying.release()
@@ -178,7 +179,7 @@ class GuestClaims:
             try:
                 self._remove_litter()
                 make_folder(other_side.parent)
-                (self._move_out if home.is_symlink() else self._move_in)(home, other_side)
+                (self._move_out if presence.is_symlink(home) else self._move_in)(home, other_side)
             except (OSError, NotFound) as error:
                 self._failed_s[home.name] = time.monotonic()
                 log.warning("%s stays on its disk: %s", home, error)
@@ -189,7 +190,7 @@ class GuestClaims:
         target = self._guests.folder(CLAIMS, home.name)
         _copy(home, copy, spared_bytes=MARGIN_BYTES)
         make_folder(target.parent)
-        if target.exists():
+        if presence.exists(target):
             self._put_aside(home.name)
         os.rename(copy, target)  # noqa: TID251 - a folder
         sync_folder(target.parent)

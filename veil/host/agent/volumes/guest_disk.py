@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from threading import RLock
 
+from veil.base import presence
 from veil.base.types import NOTHING, Figures, ObjectId
 from veil.errors import Conflict, NotFound
 from veil.host.runtime.machine.disk_use import remove_tree
@@ -66,17 +67,17 @@ def check_size(directory: Path, disk_bytes: int | None) -> str:
 
 def _holds_anything(disk: FixedDisk) -> bool:
     folders = [disk.point / name for name in _FOLDERS]
-    return any(folder.is_dir() and os.listdir(folder) for folder in folders)
+    return any(presence.is_dir(folder) and os.listdir(folder) for folder in folders)
 
 
 def is_lent(home: Path) -> bool:
     """True if a folder of claims is a link to the guests' file system, mounted or not."""
-    return home.is_symlink() and home.readlink().parts[-3:] == (POINT, CLAIMS, home.name)
+    return presence.is_symlink(home) and home.readlink().parts[-3:] == (POINT, CLAIMS, home.name)
 
 
 def link(path: Path, target: Path) -> None:
     """Makes ``path`` a link to ``target`` in one step, also in the place of a file. Raises OSError."""
-    if path.is_symlink() and path.readlink() == target:
+    if presence.is_symlink(path) and path.readlink() == target:
         return
     draft = path.with_name(f".{path.name}.link")
     draft.unlink(missing_ok=True)
@@ -130,7 +131,7 @@ class GuestDisk:
     @property
     def needs_care(self) -> bool:
         """True if :meth:`sync` may have anything to do."""
-        return (self._is_usable and self.share() is not None) or bool(self.problem) or self.disk.file.exists()
+        return (self._is_usable and self.share() is not None) or bool(self.problem) or presence.exists(self.disk.file)
 
     def sync(self) -> None:
         """Makes, mounts, resizes or removes the file system. What fails is in :attr:`problem` or :attr:`obstacle`."""
@@ -154,7 +155,7 @@ class GuestDisk:
                 self._failed_for = share
                 if reason not in (self.problem, self.obstacle):
                     log.warning("the guests' file system %s: %s", self.disk.file, reason)
-                is_possible = self._settled is not None or self.disk.file.exists() or error.errno == errno.ENOSPC
+                is_possible = self._settled is not None or presence.exists(self.disk.file) or error.errno == errno.ENOSPC
                 if is_possible:
                     problem = reason
                     obstacle = ""
@@ -170,7 +171,7 @@ class GuestDisk:
     def _follow(self, share: Figures | None) -> None:
         disk = self.disk
         size_bytes = None if share is None else size_for(share.disk_bytes)
-        if disk.file.exists():
+        if presence.exists(disk.file):
             if disk.has_failed() and not self.has_failed:
                 log.warning("the guests' file system %s has shut down after an I/O error, and is mounted again", disk.file)
                 self.has_failed = True
@@ -179,9 +180,9 @@ class GuestDisk:
             if (share == NOTHING or self._is_outgrown(size_bytes)) and not _holds_anything(disk):
                 with suppress(OSError):  # a program of the operator has it open
                     disk.remove()
-        if size_bytes is not None and share != NOTHING and not disk.file.exists():
+        if size_bytes is not None and share != NOTHING and not presence.exists(disk.file):
             disk.make(size_bytes)
-        if disk.file.exists():
+        if presence.exists(disk.file):
             size_bytes = self._next_size(size_bytes)
             if self._settled is None or self._settled[0] != size_bytes or self._has_lost_blocks(*self._settled):
                 disk.resize(size_bytes)

@@ -9,6 +9,7 @@ import os
 from collections.abc import Collection
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import make_folder, sync_folder
 from veil.errors import NotFound
 from veil.host.runtime.machine.disk_use import remove_tree
@@ -41,7 +42,7 @@ class MadeClaims:
 
     def complete(self, paths: Collection[str]) -> None:
         """After a restore, records the directories that the chain places here. A node that had none needs no disk."""
-        if (mark := self._records / RESTORED_MARK).exists():
+        if presence.exists(mark := self._records / RESTORED_MARK):
             for path in paths:
                 make_folder(self._records / path)
             mark.unlink()
@@ -53,7 +54,7 @@ class MadeClaims:
 
         ``was_used``: a program has run on it, perhaps under a release that kept no record.
         """
-        if not directory.is_dir():
+        if not presence.is_dir(directory):
             if was_used and not self._has_disk():
                 make_folder(self._record(directory))
             if self.is_missing(directory):
@@ -68,9 +69,9 @@ class MadeClaims:
 
     def is_missing(self, directory: Path) -> bool:
         """True if the directory is not there, and may have data."""
-        is_unmounted = directory.parent.is_symlink() and not os.path.exists(directory.parent)
-        may_have_existed = self._record(directory).exists() or (self._records / RESTORED_MARK).exists()
-        return is_unmounted or (not directory.is_dir() and (may_have_existed or self.lacks_disk()))
+        is_unmounted = presence.is_symlink(directory.parent) and not os.path.exists(directory.parent)
+        may_have_existed = presence.exists(self._record(directory)) or presence.exists(self._records / RESTORED_MARK)
+        return is_unmounted or (not presence.is_dir(directory) and (may_have_existed or self.lacks_disk()))
 
     def require_disk(self) -> None:
         """Raises NotFound while the disk is missing."""
@@ -85,7 +86,7 @@ class MadeClaims:
                 remove_tree(self._records / path)
 
     def _keep(self, directory: Path) -> None:
-        if not (self._root / DISK_MARK).exists():
+        if not presence.exists(self._root / DISK_MARK):
             (self._root / DISK_MARK).touch()
         make_folder(self._record(directory))
 
@@ -93,11 +94,11 @@ class MadeClaims:
         return self._records / directory.parent.name / directory.name
 
     def _present(self) -> list[Path]:
-        return [path for path in self._root.glob("*/[!.]*") if path.is_dir()]
+        return [path for path in self._root.glob("*/[!.]*") if presence.is_dir(path)]
 
     def _has_disk(self) -> bool:
-        return (self._root / DISK_MARK).exists() or bool(self._present())
+        return presence.exists(self._root / DISK_MARK) or bool(self._present())
 
     def lacks_disk(self) -> bool:
         """True while the disk with the claims is missing."""
-        return self._records.exists() and not self._has_disk()
+        return presence.exists(self._records) and not self._has_disk()

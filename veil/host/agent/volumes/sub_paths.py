@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 
+from veil.base import presence
 from veil.errors import Forbidden
 
 EVERYBODYS = 0o777
@@ -33,7 +34,7 @@ def mount_part(volume: Path, sub_path: str, point: Path, bind: Callable[[Path, P
     """
     with _opened(volume, parts_of(sub_path)) as part:
         part_stat = os.fstat(part)
-        if point.exists() and os.path.samestat(point.stat(), part_stat):
+        if presence.exists(point) and os.path.samestat(point.stat(), part_stat):
             return
         point.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         if stat.S_ISDIR(part_stat.st_mode):
@@ -68,8 +69,8 @@ def forget_parts(home: Path) -> None:
 
     A point that is still mounted stays, with all that is in it. Raises OSError.
     """
-    for point in home.iterdir() if home.is_dir() else ():
-        if point.is_dir() and not point.is_symlink():
+    for point in home.iterdir() if presence.is_dir(home) else ():
+        if presence.is_dir(point) and not presence.is_symlink(point):
             point.rmdir()
         else:
             point.unlink()

@@ -24,6 +24,7 @@ from typing import Any
 import psutil
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, wait_random
 
+from veil.base import presence
 from veil.base.concurrency.loops import restart_on_error
 from veil.base.concurrency.retries import retrying
 from veil.base.concurrency.task_set import cancel_and_wait
@@ -483,7 +484,7 @@ class ContainerdRuntime:
         )
         await self._fill_volumes(spec, image)
         await self._call("containers", "Create", container=record)
-        if spec.layer is not None and spec.layer.exists():  # of an earlier container
+        if spec.layer is not None and presence.exists(spec.layer):  # of an earlier container
             await asyncio.to_thread(remove_tree, spec.layer)
         mounts = await self._snapshots.prepare(spec.id, image.chain)
         with contextlib.suppress(VeilError):  # the start tries again, and says what is wrong

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.base.identity import DiskKey
 from veil.errors import ContainerFailed, PreparationFailed
@@ -75,11 +76,11 @@ class Launches:
         launcher = self._home / "-".join(["containerd-shim", *shim.split(".")[-2:]])
         try:
             with self._lock:
-                if not self._specs.exists():
+                if not presence.exists(self._specs):
                     self._home.mkdir(parents=True, exist_ok=True)
                     mount(self._home, "ramfs", "mode=0700")  # it is never swapped, and /run may forbid programs
                     self._specs.mkdir()
-                if not launcher.exists() or launcher.read_bytes() != _LAUNCHER.encode():
+                if not presence.exists(launcher) or launcher.read_bytes() != _LAUNCHER.encode():
                     with replacing(launcher, mode=0o700) as file:  # containerd may be running the launcher of another version
                         file.write(_LAUNCHER.encode())
                 (self._specs / f"{id}+trap").write_text(f'exec {shlex.join(trap)} "$shim" "$@"\n')
@@ -118,5 +119,5 @@ class Launches:
     def close(self) -> None:
         """Unmounts the directory if no container is left. A driver without the key leaves that to the node's driver."""
         with self._lock:
-            if self._key is not None and self._specs.exists() and not any(self._specs.iterdir()):
+            if self._key is not None and presence.exists(self._specs) and not any(self._specs.iterdir()):
                 unmount(self._home)

@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.errors import PreparationFailed, VeilError
 from veil.host.runtime.containerd.connection import ContainerdConnection
 from veil.host.runtime.containerd.isolation.user_namespace import root_outside
@@ -136,7 +137,7 @@ def _mount_shared(directory: Path, spec: Mapping[str, Any]) -> None:
     memory = directory / "shm"
     ipc = directory / "ipc"
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-    if not memory.is_mount():
+    if not presence.is_mount(memory):
         memory.mkdir(exist_ok=True)
         mount_tmpfs(memory, SHM_BYTES, mode=0o1777)
     paths = {namespace["type"]: namespace.get("path") for namespace in spec["linux"]["namespaces"]}

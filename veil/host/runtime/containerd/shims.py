@@ -8,6 +8,7 @@ import hashlib
 import logging
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.runtime.containerd.connection import ContainerdConnection
 from veil.host.runtime.machine.detached import identify
 from veil.host.runtime.machine.disk_use import remove_tree
@@ -32,7 +33,7 @@ def remove_remains(daemon_socket: Path, namespace: str, id: str, cgroup: str) ->
     ``cgroup``.
     """
     socket = socket_of(daemon_socket, namespace, id)
-    if not socket.exists():
+    if not presence.exists(socket):
         return
     words = {f"-namespace\0{namespace}\0".encode(), f"-id\0{id}\0".encode(), f"-address\0{daemon_socket}\0".encode()}
     shims = []

@@ -12,6 +12,7 @@ import threading
 from pathlib import Path
 from typing import IO
 
+from veil.base import presence
 from veil.errors import Conflict, Forbidden, ImageUnavailable, NotFound, RuntimeFailed
 from veil.host.runtime.docker.connection import DockerConnection
 from veil.host.runtime.images.credentials import RegistryLogin, credential_helper_hint, usable
@@ -130,7 +131,7 @@ class DockerImages:
         return digest
 
     def _read_guarded(self) -> set[str]:
-        return set(self._guarded.read_text().splitlines()) if self._guarded.exists() else set()
+        return set(self._guarded.read_text().splitlines()) if presence.exists(self._guarded) else set()
 
     def _guard(self, name: str) -> None:
         """Marks a name as guarded. That happens before the pull, so that a crash cannot leave the image unguarded."""

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.base.processes import subprocesses
 from veil.errors import ImageUnavailable
@@ -32,7 +33,7 @@ _CONFIG = {"Entrypoint": ["/bin/sh"], "Env": ["PATH=/bin"], "WorkingDir": "/"}
 
 def find_busybox() -> Path:
     """Returns the machine's own busybox, which runs without anything else. Raises ImageUnavailable."""
-    busybox = next((place for place in _PLACES if place.exists()), None)
+    busybox = next((place for place in _PLACES if presence.exists(place)), None)
     if busybox is None:
         raise ImageUnavailable("there is no busybox on this machine", hint="install the package busybox-static")
     with busybox.open("rb") as file:

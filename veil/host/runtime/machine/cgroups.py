@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.runtime.isolation import CPU_PERIOD_US, cpu_quota_us
 from veil.host.runtime.machine.leftovers import cgroup_roots
 
@@ -85,8 +86,8 @@ def write_first(cgroup: str, values: Mapping[str, object]) -> None:
 
 def numbers_below(cgroup: str, *names: str) -> dict[str, int]:
     """Returns the number in one of these files for each cgroup directly below, unless it stands for none."""
-    tops = [top for root in roots() for name in names if (top := root / cgroup.lstrip("/") / name).exists()]
-    below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if child.is_dir()}
+    tops = [top for root in roots() for name in names if presence.exists(top := root / cgroup.lstrip("/") / name)]
+    below = {child.name: _number(child / top.name) for top in tops for child in top.parent.iterdir() if presence.is_dir(child)}
     return {child: number for child, number in below.items() if number and number < _NO_LIMIT}
 
 
@@ -175,7 +176,7 @@ def _read(path: Path) -> str:
 
 def _write(path: Path, value: object) -> None:
     try:
-        if path.exists():
+        if presence.exists(path):
             path.write_text(str(value))
     except OSError as error:
         log.debug("%s does not accept %s: %s", path, value, error.strerror)

@@ -20,6 +20,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.outbound.routes import outward_mtu
 from veil.base.processes import subprocesses
 from veil.errors import ContainerFailed, NotFound
@@ -61,7 +62,7 @@ class Plugins:
 
     def check(self) -> None:
         """Raises NotFound when a plugin is not on this machine."""
-        missing = [name for name in (*self._configurations, IPAM_PLUGIN) if not (self._directory / name).exists()]
+        missing = [name for name in (*self._configurations, IPAM_PLUGIN) if not presence.exists(self._directory / name)]
         if missing:
             raise NotFound(
                 f"there is no CNI plugin {', '.join(missing)} in {self._directory}",

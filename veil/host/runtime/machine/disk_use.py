@@ -5,13 +5,12 @@ by exchanging a directory for a link. A tree that cannot be counted within the l
 limit allows.
 """
 
-import contextlib
 import os
-import shutil
 import stat
 from collections.abc import Iterator
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 
 ENTRIES_MAX = 1 << 20
@@ -62,10 +61,11 @@ def tree_bytes(root: Path, *, inodes_count: bool = False, holes_count: bool = Fa
 
 
 def remove_tree(root: Path) -> None:
-    """Removes a tree, however deep: ``shutil.rmtree`` is recursive, and gives up after some hundred levels. Blocks."""
-    with contextlib.suppress(RecursionError):
-        shutil.rmtree(root, ignore_errors=True)
-    if root.exists():
+    """Removes a tree, however deep. Blocks.
+
+    ``shutil.rmtree`` keeps the whole path of each level, so a guest's 10,000 nested folders would cost the node gigabytes.
+    """
+    if presence.exists(root):
         subprocesses.run(["rm", "-rf", "--one-file-system", "--", str(root)], check=False, capture_output=True)
 
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import sync_folder
 from veil.base.processes import libc, subprocesses
 from veil.host.runtime.machine.mounts import unmount
@@ -52,7 +53,7 @@ class FixedDisk:
         self._ballast = point / "ballast"
 
     def is_mounted(self) -> bool:
-        return self.file.exists() and os.path.ismount(self.point)
+        return presence.exists(self.file) and os.path.ismount(self.point)
 
     def has_failed(self) -> bool:
         """True if the file system is mounted, but has shut itself down after an I/O error. It then does not count as mounted."""
@@ -79,7 +80,7 @@ class FixedDisk:
 
     def largest_bytes(self) -> int:
         """Returns the largest size for which the host's disk has room."""
-        nearest = next(folder for folder in self.file.absolute().parents if folder.exists())
+        nearest = next(folder for folder in self.file.absolute().parents if presence.exists(folder))
         spare_bytes = max(0, shutil.disk_usage(nearest).free - SPARED_BYTES)
         return max(0, self.occupied_bytes() + spare_bytes - JOURNAL_BYTES) // MIB * MIB
 
@@ -161,7 +162,7 @@ class FixedDisk:
 
     def loop_devices(self) -> list[str]:
         """Returns the loop devices that hold the file."""
-        if not self.file.exists():
+        if not presence.exists(self.file):
             return []
         return _run("losetup", "--noheadings", "--output=NAME", "--associated", self.file).split()
 
@@ -183,7 +184,7 @@ class FixedDisk:
 
 
 def _length(path: Path) -> int:
-    return path.stat().st_size if path.exists() else 0
+    return path.stat().st_size if presence.exists(path) else 0
 
 
 def _extents(handle: int, length: int) -> Iterator[tuple[int, int]]:

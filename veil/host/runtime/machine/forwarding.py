@@ -11,6 +11,7 @@ from collections.abc import Collection
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.host.runtime.machine.nft import may_have_table
 
@@ -76,7 +77,7 @@ def ignore_routers(interface: str) -> None:
 
 def _set(name: str, value: bytes) -> None:
     setting = SETTINGS / name
-    if setting.exists():
+    if presence.exists(setting):
         setting.write_bytes(value)
 
 

@@ -20,6 +20,7 @@ from pathlib import Path
 import msgspec
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.durable import ORDINARY_MODE, replacing
 from veil.base.identity import Identity
 from veil.base.output.log_format import Lines
@@ -114,10 +115,10 @@ class GatewayView:
 
 async def serve(directory: Path) -> None:
     """Serves until it is cancelled. Raises OSError when another program has a port of the gate."""
-    while not (directory / STATE).exists():  # noqa: ASYNC110 - the node writes it after its key
+    while not presence.exists(directory / STATE):  # noqa: ASYNC110 - the node writes it after its key
         await asyncio.sleep(LOOK_S)
     identity = Identity.load(directory / "peer.key")
-    view = GatewayView(directory, RouteChecks(), MACHINE.read_text(errors="replace") if MACHINE.exists() else "")
+    view = GatewayView(directory, RouteChecks(), MACHINE.read_text(errors="replace") if presence.exists(MACHINE) else "")
     meetings = Meetings(identity, lambda: ClusterId(view().state.cluster))
     connections = Connections(lambda peer: view().address_of(peer), meetings)
     ports = GatewayPorts(identity.peer_id, view, Outgoing(identity, view, connections), connections)

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Callable
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.services.carrier.lookups import HostPort, Lookups
 from veil.host.services.carrier.outgoing import Outgoing
 from veil.host.services.relay import LIMIT_BYTES
@@ -41,7 +42,7 @@ class HostPorts:
             if port not in self._open:
                 await self._listen(port, host_port)
         open_ports = json.dumps(sorted(self._open))
-        if not self._record.exists() or self._record.read_text() != open_ports:
+        if not presence.exists(self._record) or self._record.read_text() != open_ports:
             self._record.write_text(open_ports)
 
     def close(self) -> None:

@@ -20,6 +20,7 @@ from pathlib import Path
 
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.identity import Identity
 from veil.base.output.log_format import Lines
 from veil.base.processes import memory
@@ -149,7 +150,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
 def _outside(listen: str, remembered: Path) -> socket.socket:
     """Binds the port for other nodes. If any port will do, it prefers the last one, which they know. Raises OSError."""
     host, _, port = listen.rpartition(":")
-    preferred = remembered.read_text() if port == "0" and remembered.exists() else port
+    preferred = remembered.read_text() if port == "0" and presence.exists(remembered) else port
     try:
         listener = bound(host, int(preferred), socket.SOCK_STREAM)
     except OSError:

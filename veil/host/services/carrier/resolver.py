@@ -19,6 +19,7 @@ import dns.message
 import dns.rcode
 from dns.message import Message
 
+from veil.base import presence
 from veil.base.concurrency.task_set import TaskSet
 from veil.host.services.carrier.names import Names, failed
 from veil.host.services.carrier.takeover import take_over
@@ -52,7 +53,7 @@ MACHINE = Path("/etc/resolv.conf")
 
 def machines_resolvers(path: Path = MACHINE) -> list[str]:
     """Returns the addresses of the resolvers that this machine asks."""
-    lines = path.read_text(errors="replace").splitlines() if path.exists() else []
+    lines = path.read_text(errors="replace").splitlines() if presence.exists(path) else []
     return [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == "nameserver"]
 
 

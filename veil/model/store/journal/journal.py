@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.identity import DiskKey, Identity
 from veil.errors import StorageUnavailable
 from veil.model.released.sealed_columns import seal_columns
@@ -77,7 +78,7 @@ def id_of(path: Path) -> bytes | None:
 
     It changes nothing, so a node may be using the journal. Raises StorageUnavailable.
     """
-    if not path.exists():
+    if not presence.exists(path):
         return None
     with read_only(path) as database:
         row = database.execute("SELECT id FROM identity").fetchone()

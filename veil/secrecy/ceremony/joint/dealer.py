@@ -7,6 +7,7 @@ of them can foresee keeps one run, and all others are opened and played again. A
 from contextlib import suppress
 from dataclasses import dataclass
 
+from veil.base import presence
 from veil.errors import DeadlineExceeded, Unavailable
 from veil.model.wire.codec import sha256
 from veil.model.wire.peers.joint_ceremony import CeremonyStep, StepKind
@@ -41,7 +42,7 @@ class JointDealer(BoundDealer):
             pick = await self._pick()
         progress.note(f"run {pick.kept + 1} is kept (block {pick.block})")
         await self._check_all_but(pick.kept)
-        if not self.files.epoch.exists():
+        if not presence.exists(self.files.epoch):
             with progress.step("the kept run played again, and its keys tried on the known question"):
                 draft = await self._make_keys(pick)
             if draft is None:

@@ -24,6 +24,7 @@ from contextlib import contextmanager
 from itertools import count, takewhile
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import make_folder, replace_file, sync_folder
 from veil.base.identity import peer_id_text
 from veil.base.types import Digest, Epoch, PeerId
@@ -51,7 +52,7 @@ class CeremonyFiles:
                 raise Conflict(
                     f"another `veil key ceremony` is running in {self._directory}", hint="wait for it, or stop it first"
                 ) from error
-            if not (self._attempt / "seeds").exists():
+            if not presence.exists(self._attempt / "seeds"):
                 self.discard()
             yield
 
@@ -80,7 +81,7 @@ class CeremonyFiles:
 
     def checked(self) -> int:
         path = self._attempt / "checked"
-        return int.from_bytes(path.read_bytes()) if path.exists() else 0
+        return int.from_bytes(path.read_bytes()) if presence.exists(path) else 0
 
     def save_checked(self, runs: int) -> None:
         replace_file(self._attempt / "checked", bytes([runs]))
@@ -88,7 +89,7 @@ class CeremonyFiles:
     def finished(self) -> bytes:
         """Returns what :meth:`save_finished` was last given, or nothing."""
         path = self._directory / "finished"
-        return path.read_bytes() if path.exists() else b""
+        return path.read_bytes() if presence.exists(path) else b""
 
     def save_finished(self, digests: bytes) -> None:
         replace_file(self._directory / "finished", digests)
@@ -126,10 +127,10 @@ class CeremonyFiles:
 
     def discard(self) -> None:
         """Deletes the attempt. Renaming the seeds ends it at once, and :meth:`locked` finishes what a kill leaves."""
-        if not self._attempt.exists():
+        if not presence.exists(self._attempt):
             return
         seeds = self._attempt / "seeds"
-        if seeds.exists():
+        if presence.exists(seeds):
             seeds.rename(self._attempt / "old-seeds")
             sync_folder(self._attempt)
         for path in self._attempt.glob("*seeds*"):

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from veil.base import presence
 from veil.base.types import Epoch, PeerId, Random
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.model.wire.codec import digest
@@ -107,7 +108,7 @@ async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, 
     """
     check_out(files, task.out)
     if files.seeds() is None:
-        if files.finished().startswith(digest(task.terms)) and task.out.exists() and any(task.out.iterdir()):
+        if files.finished().startswith(digest(task.terms)) and presence.exists(task.out) and any(task.out.iterdir()):
             return load_epoch(task.out)[0]
         check_empty(task.out)
     secrets = _load_or_draw_seeds(files, task, random)

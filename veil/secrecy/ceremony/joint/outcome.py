@@ -9,6 +9,7 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import make_folder, replace_file, sync_folder
 from veil.base.types import Digest
 from veil.cluster.mesh.blobs import BlobStore
@@ -22,7 +23,7 @@ from veil.secrecy.ceremony.publication import blobs_of
 def stage(files: CeremonyFiles, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> None:
     """Writes ``files.epoch``, whole or not at all."""
     new = files.epoch.with_name("epoch.new")
-    if new.exists():
+    if presence.exists(new):
         shutil.rmtree(new)
     save_epoch(new, epoch, blobs)
     _sync(new)
@@ -33,8 +34,8 @@ def stage(files: CeremonyFiles, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) 
 def check_out(files: CeremonyFiles, out: Path) -> None:
     """Raises ConfigInvalid unless ``out`` is empty, or holds no more than what this dealer has begun to write there."""
     out_digest = _epoch_digest_in(out)
-    if files.epoch.exists():
-        begun = out.is_dir() and all(path.name in (BLOBS, EPOCH_FILE, f".{EPOCH_FILE}.new") for path in out.iterdir())
+    if presence.exists(files.epoch):
+        begun = presence.is_dir(out) and all(path.name in (BLOBS, EPOCH_FILE, f".{EPOCH_FILE}.new") for path in out.iterdir())
         if begun and out_digest in (b"", _epoch_digest_in(files.epoch)):
             return
     elif out_digest and files.seeds() is None and files.finished().endswith(out_digest):

@@ -6,6 +6,7 @@ both other machines have signed its digest. One of them is honest, so a single c
 
 from collections.abc import Mapping, Sequence
 
+from veil.base import presence
 from veil.model.wire.codec import sha256
 from veil.model.wire.peers.joint_ceremony import CeremonyStep
 from veil.secrecy.ceremony.approval import Draft, twin_draft
@@ -32,7 +33,7 @@ class TwinDealer(BoundDealer):
     """Plays a dealer's two pairs. The pair that it lacks has this dealer's number."""
 
     async def deal(self) -> None:
-        if not self.files.epoch.exists():
+        if not presence.exists(self.files.epoch):
             draft = await self._make_keys()
             if draft is None:
                 with self.site.progress.step("a check has failed: all seeds opened, and the run played again"):

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from veil.base import presence
 from veil.secrecy.ceremony.post.shelf import KEPT_S, PostShelf
 
 STATE = "ceremony"
@@ -11,7 +12,7 @@ STATE = "ceremony"
 def clear_abandoned(node_directory: Path, now_s: float) -> list[str]:
     """Deletes what has not changed for KEPT_S, and returns the names of what it deleted. It blocks, and raises OSError."""
     deleted = ["messages"] if PostShelf(node_directory).clear_if_abandoned(now_s) else []
-    if (node_directory / STATE).exists():
+    if presence.exists(node_directory / STATE):
         from veil.secrecy.ceremony.joint.files import forget_abandoned  # most nodes are never dealers
 
         if forget_abandoned(node_directory / STATE, older_than_s=KEPT_S):

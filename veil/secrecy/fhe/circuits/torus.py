@@ -71,7 +71,7 @@ class Numbers:
 
     def sum(self) -> Numbers:
         """Returns the sum, as a vector of one."""
-        return self._with(self.rows.sum(axis=0, keepdims=True))
+        return self._with(self.rows.sum(axis=0, dtype=np.uint64, keepdims=True))
 
     def look_up(self, function: Callable[[Any], Any], *, signed: bool = False, step: int = STEP) -> Numbers:
         """Returns ``function`` of the numbers 0 to 15, or -8 to 7 if ``signed``, in units of ``step``.

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.base.processes import subprocesses
 from veil.base.processes.child import environment
@@ -44,7 +45,7 @@ def library_path(instructions: InstructionSet) -> Path:
 
 def fastest_compiled() -> InstructionSet | None:
     """Returns the fastest set that this processor runs and that the kernel is compiled for."""
-    return next((candidate for candidate in instruction_sets.of_processor() if library_path(candidate).exists()), None)
+    return next((candidate for candidate in instruction_sets.of_processor() if presence.exists(library_path(candidate))), None)
 
 
 def compiler() -> list[str]:

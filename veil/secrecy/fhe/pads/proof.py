@@ -80,7 +80,7 @@ def _matrix(seed: bytes, pads: int) -> npt.NDArray[np.float64]:
 
 def _small_sums(chosen: npt.NDArray[np.float64], numbers: ring.Small) -> ring.Small:
     """Returns ``chosen`` times ``numbers`` (n, ...). Doubles are exact below 2^53."""
-    sums = chosen @ numbers.reshape(len(numbers), -1).astype(np.float64)
+    sums: npt.NDArray[np.float64] = chosen @ numbers.reshape(len(numbers), -1).astype(np.float64)
     return sums.astype(np.int64).reshape(-1, *numbers.shape[1:])
 
 

@@ -1,6 +1,7 @@
 """What a directory tree takes, whoever made it."""
 
 import os
+import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -73,7 +74,11 @@ def test_nothing_hides_below_a_path_that_is_too_long(tmp_path: Path) -> None:
     deep(tmp_path / "tree", 3000, beside=False)
     opened = open_directories()
     assert 200_000 <= tree_bytes(tmp_path / "tree") < UNCOUNTABLE
+    tracemalloc.start()
     remove_tree(tmp_path / "tree")
+    _, peak_bytes = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak_bytes < 1 << 20, "the paths of all levels together have 9 MB"
     assert not (tmp_path / "tree").exists()
     assert open_directories() == opened
     remove_tree(tmp_path / "tree")

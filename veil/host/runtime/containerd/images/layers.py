@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.host.runtime.containerd.schema import message
 
 
@@ -19,7 +20,7 @@ def with_layer_in(directory: Path, mounts: Sequence[Any]) -> list[Any]:
     options = dict(option.partition("=")[::2] for option in root.options)
     upper = directory / "upper"
     work = directory / "work"
-    if not work.exists():
+    if not presence.exists(work):
         original = os.stat(options.get("upperdir", root.source))
         directory.mkdir(exist_ok=True)
         upper.mkdir(exist_ok=True)

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.errors import ContainerFailed
 from veil.host.runtime.containerd.images.snapshots import least_free_bytes
@@ -17,7 +18,7 @@ from veil.host.runtime.ports import Mount
 
 def is_new(volume: Mount) -> bool:
     """True if the volume is empty, or if moving the image's files into it was interrupted."""
-    return _copied(volume).exists() or not any(volume.source.iterdir())
+    return presence.exists(_copied(volume)) or not any(volume.source.iterdir())
 
 
 def fill(volumes: Sequence[Mount], layers: Sequence[Any], point: Path) -> None:
@@ -29,10 +30,10 @@ def fill(volumes: Sequence[Mount], layers: Sequence[Any], point: Path) -> None:
     """
     with _root(layers, point) as root:
         for volume in volumes:
-            if not _copied(volume).exists() and (image_directory := _inside(root, volume.destination)) is not None:
+            if not presence.exists(_copied(volume)) and (image_directory := _inside(root, volume.destination)) is not None:
                 _copy(image_directory, volume)
     for volume in volumes:
-        if (copied := _copied(volume)).exists():
+        if presence.exists(copied := _copied(volume)):
             for entry in copied.iterdir():
                 entry.rename(volume.source / entry.name)
             copied.rmdir()
@@ -84,6 +85,6 @@ def _inside(root: Path, path: str) -> Path | None:
     directory = root
     for part in PurePosixPath(path).parts[1:]:
         directory = directory / part
-        if directory.is_symlink() or not directory.is_dir():
+        if presence.is_symlink(directory) or not presence.is_dir(directory):
             return None
     return directory

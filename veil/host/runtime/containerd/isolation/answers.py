@@ -7,6 +7,7 @@ import sys
 import threading
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.processes import subprocesses
 from veil.errors import PreparationFailed
@@ -37,7 +38,7 @@ def why_unanswered() -> str:
         return "Linux is older than 5.19; install a newer kernel"
     if os.uname().machine not in trap.MACHINES:
         return f"Veil does not know the system calls of {os.uname().machine}; lend an x86-64 or arm64 machine"
-    if _PTRACE_SCOPE.exists() and _PTRACE_SCOPE.read_text().strip() == "3":
+    if presence.exists(_PTRACE_SCOPE) and _PTRACE_SCOPE.read_text().strip() == "3":
         return "kernel.yama.ptrace_scope is 3; boot with 2 or less"
     try:
         subprocesses.run(_trap_program(), capture_output=True, text=True, timeout=START_DEADLINE_S, check=True)
@@ -73,7 +74,7 @@ class Answers:
 
         An answerer of another version is replaced soon after. Raises OSError, ContainerFailed.
         """
-        if self._keeping is None or not self._keeping[1].is_alive() or not (self._home / answerer.PROGRAM).exists():
+        if self._keeping is None or not self._keeping[1].is_alive() or not presence.exists(self._home / answerer.PROGRAM):
             self.leave()
             self._install()
             keeper = answerer.Keeper(self._home, str(self.address))

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.host.runtime.containerd.isolation.proc_files import PLACES, cpu_list
 
 log = logging.getLogger(__name__)
@@ -69,7 +70,7 @@ def make_proc(home: Path, entries: Iterable[str]) -> list[str]:
     for name in names:
         if name == "net":
             _make_net(home / "proc")
-        elif (PROC / name).is_dir():
+        elif presence.is_dir(PROC / name):
             make_directory(home / "proc" / name)
         else:
             write(home / "proc" / name, _stand_in(name))
@@ -127,13 +128,13 @@ def make_devices(home: Path) -> list[str]:
 def sys_kept() -> list[str]:
     """Returns the places of the real /sys that a guest keeps: its own network and its own cgroup."""
     cgroups = SYS / "fs/cgroup"
-    hierarchies = [cgroups] if (cgroups / "cgroup.procs").exists() else sorted(cgroups.iterdir())
-    return ["/sys/class/net", "/sys/devices/virtual/net", *(str(path) for path in hierarchies if not path.is_symlink())]
+    hierarchies = [cgroups] if presence.exists(cgroups / "cgroup.procs") else sorted(cgroups.iterdir())
+    return ["/sys/class/net", "/sys/devices/virtual/net", *(str(path) for path in hierarchies if not presence.is_symlink(path))]
 
 
 def network_cards() -> list[str]:
     """Returns the places to which /sys/class/net leads in the machine's network, besides virtual links."""
-    cards = (str(link.resolve()) for link in (SYS / "class/net").iterdir() if link.is_symlink())
+    cards = (str(link.resolve()) for link in (SYS / "class/net").iterdir() if presence.is_symlink(link))
     return [card for card in cards if not card.startswith("/sys/devices/virtual/net/")]
 
 
@@ -157,7 +158,7 @@ def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
     write(tree / NODE_MEMINFO_PLACE.removeprefix("/sys/"), "")  # each container's own file covers it
     for name in ("block", "dev/block", "bus/pci/devices"):
         make_directory(tree / name)
-    for link in filter(Path.is_symlink, SYS.glob("fs/cgroup/*")):
+    for link in filter(presence.is_symlink, SYS.glob("fs/cgroup/*")):
         _link(tree / link.relative_to(SYS), os.readlink(link))
     for place in kept:
         point = tree / place.removeprefix("/sys/")
@@ -218,7 +219,7 @@ def places_of_devices(numbers: Iterable[str]) -> list[str]:
 def _place_of(number: str) -> Path | None:
     node = (SYS / "dev/char" / number).resolve()
     place = {"drm": node / "device", "kfd": node / "topology"}.get((node / "subsystem").resolve().name)
-    return place.resolve() if place is not None and place.is_dir() else None
+    return place.resolve() if place is not None and presence.is_dir(place) else None
 
 
 def add_devices(tree: Path, numbers: Iterable[str]) -> None:
@@ -228,7 +229,7 @@ def add_devices(tree: Path, numbers: Iterable[str]) -> None:
         node = by_number.resolve()
         by_class = (node / "subsystem").resolve() / node.name
         by_bus = SYS / "bus/pci/devices" / (node / "device").resolve().name
-        for link in filter(Path.is_symlink, (by_number, by_class, by_bus)):
+        for link in filter(presence.is_symlink, (by_number, by_class, by_bus)):
             _link(tree / link.relative_to(SYS), os.readlink(link))
 
 
@@ -249,7 +250,7 @@ def write(path: Path, content: str | bytes) -> None:
 
 def make_directory(path: Path) -> None:
     """Makes a directory that every user can read, whatever the node's umask is."""
-    if not path.is_dir():
+    if not presence.is_dir(path):
         make_directory(path.parent)
         path.mkdir(exist_ok=True)
         path.chmod(0o755)

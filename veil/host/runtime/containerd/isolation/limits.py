@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.host.runtime.isolation import CPU_PERIOD_US, cpu_quota_us, cpu_shares
 from veil.host.runtime.machine.cgroups import numbers_below, roots, write_first
 from veil.host.runtime.sockets import listener
@@ -68,7 +69,7 @@ class SharedWeight:
     def _write(self) -> bool:
         for root in roots():
             for file, ordinary in _WEIGHTS.items():
-                if (path := root / self._parent / file).exists():
+                if presence.exists(path := root / self._parent / file):
                     weight = str(self._effective_percent * ordinary // 100)
                     try:
                         path.write_text(weight)
@@ -114,7 +115,7 @@ def limit_cpu(cgroup: str, cpu_milli: int, request_milli: int = 0) -> bool:
     for directory in (root / cgroup.lstrip("/") for root in roots()):
         for files in (version_2, version_1):
             weight, *quota = files
-            if (directory / weight).exists():
+            if presence.exists(directory / weight):
                 try:
                     for name in (weight, *(quota if cpu_milli else ())):
                         (directory / name).write_text(str(files[name]))

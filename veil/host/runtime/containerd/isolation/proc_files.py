@@ -16,6 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
+
 PLACES = {
     "meminfo": "/proc/meminfo",
     "loadavg": "/proc/loadavg",
@@ -201,7 +203,7 @@ def memory_of(roots: Sequence[Path], group: str) -> Memory:
     limit = memory_limit(roots, group)
     for directory in (root / group.lstrip("/") for root in roots):
         for _, usage_file in _LIMITS:
-            if (directory / usage_file).exists():
+            if presence.exists(directory / usage_file):
                 return _memory(directory, limit, usage_file)
     return Memory(limit=limit)
 
@@ -225,9 +227,9 @@ def used_cpu_s(roots: Sequence[Path], group: str) -> tuple[float, float] | None:
     """Returns the processor time that a group has used, and the kernel's part of it. None for no such group."""
     for root in roots:
         directory = root / group.lstrip("/")
-        if (file := directory / "cpuacct.usage").exists():
+        if presence.exists(file := directory / "cpuacct.usage"):
             return int(file.read_text()) / 1e9, _figures(directory / "cpuacct.stat")["system"] / _TICKS_PER_S
-        if (file := directory / "cpu.stat").exists():
+        if presence.exists(file := directory / "cpu.stat"):
             figures = _figures(file)
             if "usage_usec" in figures:  # v1 has a file of that name, too, with other figures
                 return figures["usage_usec"] / 1e6, figures["system_usec"] / 1e6
@@ -239,7 +241,7 @@ def _figures(file: Path) -> dict[str, int]:
 
 
 def tasks_of(roots: Sequence[Path], group: str) -> int:
-    files = [file for root in roots if (file := root / group.lstrip("/") / "pids.current").exists()]
+    files = [file for root in roots if presence.exists(file := root / group.lstrip("/") / "pids.current")]
     return int(files[0].read_text()) if files else 1
 
 
@@ -247,4 +249,4 @@ def tasks_of(roots: Sequence[Path], group: str) -> int:
 def _machines(name: str) -> str:
     """Returns the machine's file as it was first read, because the kernel is slow to list many processors."""
     path = Path(PLACES[name])
-    return path.read_text() if path.exists() else ""
+    return path.read_text() if presence.exists(path) else ""

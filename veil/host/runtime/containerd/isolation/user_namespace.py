@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.errors import ContainerFailed
 from veil.host.runtime.containerd.isolation.idmap import can_map, mount_as_it_is, mount_mapped, mount_unlocked
 from veil.host.runtime.containerd.isolation.proc_files import is_own
@@ -194,8 +195,8 @@ def stage_mounts(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any
 
 def clear(home: Path) -> None:
     """Removes the mounts of :func:`stage_mounts`, also those that a killed node has left. Does nothing if there are none."""
-    if home.exists():
-        if home.is_mount():
+    if presence.exists(home):
+        if presence.is_mount(home):
             unmount(home)  # with all below it
         home.rmdir()
 
@@ -211,7 +212,7 @@ def _mount(source: Path, point: Path, *, mapped: bool = True) -> None:
 
 
 def _point_for(source: Path, point: Path) -> Path:
-    if source.is_dir():
+    if presence.is_dir(source):
         point.mkdir()
     else:
         point.touch()

@@ -19,6 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.concurrency.loops import on_beat
 from veil.errors import ContainerFailed, PreparationFailed
 from veil.host.runtime.containerd.isolation import proc_files
@@ -86,7 +87,7 @@ class Views:
         self._is_answered = not reason
         self._readers.open()
         try:
-            if self._containers.exists():
+            if presence.exists(self._containers):
                 self._prepare()
         except (OSError, ContainerFailed) as error:  # each start of a container tries again
             log.warning("%s", error)
@@ -112,7 +113,7 @@ class Views:
         self._readers.close()
         with self._lock:
             self._answers.leave()
-            if self._containers.exists() and not any(self._containers.iterdir()):
+            if presence.exists(self._containers) and not any(self._containers.iterdir()):
                 self._answers.end()
                 unmount(self._home)
 
@@ -198,7 +199,7 @@ class Views:
 
     def _prepare(self) -> None:
         with self._lock:
-            if not self._containers.exists():
+            if not presence.exists(self._containers):
                 self._guest_view = None
                 self._home.mkdir(parents=True, exist_ok=True)
                 mount(self._home, "ramfs", "mode=0755")
@@ -210,7 +211,7 @@ class Views:
 
     def set_processors(self, id: str, cpu_milli: int) -> None:
         """Changes the number of processors that a running container sees. Raises OSError."""
-        for directory in filter(Path.exists, (home / id for home in self._homes)):
+        for directory in filter(presence.exists, (home / id for home in self._homes)):
             count = processors(cpu_milli)
             self._counts[directory] = count
             _rewrite(directory, proc_files.of_processors(count) | {"stat": proc_files.stat(Load(cpu_s=0.0, at_s=0.0), 1, count)})
