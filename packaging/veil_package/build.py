@@ -12,7 +12,7 @@ from veil.base.processes import subprocesses
 
 HERE = Path(__file__).parent
 CHECKOUT = HERE.parents[1]
-SITE_PACKAGES = Path("lib/python3.11/site-packages")
+SITE_PACKAGES = Path("lib/python3.14/site-packages")
 
 GLIBC_MINOR = 28
 """The package runs with glibc 2.28 and later, as Concrete's library does."""

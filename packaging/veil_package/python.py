@@ -7,24 +7,27 @@ import tempfile
 from importlib.metadata import Distribution
 from pathlib import Path
 
+from veil.cli.nodes.concrete_wheel import WHEEL_PYTHON
 from veil.node.founding.units import PREFIX
 from veil.secrecy.fhe.evaluation import installed
 from veil_package import conda
 from veil_package.build import AMD64, CHECKOUT, GLIBC_MINOR, SITE_PACKAGES, Build, delete, link_into, place_in_package, run
 from veil_package.materials import DOCUMENTS, Component, licence_files, record
 
-_KEPT = ("bin/python", "bin/python3", "bin/python3.11", "lib/lib*.so.*", "lib/ossl-modules", "lib/python3.11", str(DOCUMENTS))
-_UNUSED_MODULES = ("config-*", "curses", "ensurepip", "idlelib", "lib2to3", "test", "tkinter", "turtledemo", "venv")
-_UNUSED_EXTENSIONS = ("_crypt", "_curses", "_test", "_tkinter", "nis", "readline")
+COINCURVE = CHECKOUT / "packaging/install_coincurve.py"
+
+_KEPT = ("bin/python", "bin/python3", "bin/python3.14", "lib/lib*.so.*", "lib/ossl-modules", "lib/python3.14", str(DOCUMENTS))
+_UNUSED_MODULES = ("config-*", "curses", "ensurepip", "idlelib", "test", "tkinter", "turtledemo", "venv")
+_UNUSED_EXTENSIONS = ("_curses", "_test", "_tkinter", "readline")
 _BUNDLED_LICENCES = {
     "libConcretelangRuntime": "BSD-3-Clause-Clear",
     "libgfortran": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libhpx": "BSL-1.0",
     "libhwloc": "BSD-3-Clause",
     "libomp": "Apache-2.0 WITH LLVM-exception",
-    "libopenblas": "BSD-3-Clause",
     "libpciaccess": "MIT",
     "libquadmath": "LGPL-2.1-or-later",
+    "libscipy_openblas64_": "BSD-3-Clause",
     "libtinfo": "X11",
     "libzstd": "BSD-3-Clause",
 }
@@ -44,6 +47,7 @@ def python_with_libraries(build: Build) -> Path:
 
     def make(folder: Path) -> None:
         _add_interpreter(build, folder)
+        run(conda.tool(build, "python"), COINCURVE, *_pip_options(build, folder / SITE_PACKAGES))
         _install(build, requirements, folder / SITE_PACKAGES, folder)
         # Scripts name the building machine's Python, and RECORD has their hashes.
         delete(folder / SITE_PACKAGES, "bin", "*.dist-info/RECORD", "numpy/**/tests", "Crypto/SelfTest")
@@ -52,7 +56,9 @@ def python_with_libraries(build: Build) -> Path:
         compile_bytecode(build, folder, SITE_PACKAGES.parent)
 
     pins = [conda.read_pins(pins) for pins in ("tools", f"compiler-{name}", f"python-{name}")]
-    return build.part(f"libraries-{name}", make, requirements, installed.CONCRETE_PACKAGE.read_text(), pins)
+    return build.part(
+        f"libraries-{name}", make, requirements, installed.CONCRETE_PACKAGE.read_text(), COINCURVE.read_text(), pins
+    )
 
 
 def compile_bytecode(build: Build, tree: Path, folder: Path) -> None:
@@ -74,25 +80,29 @@ def _add_interpreter(build: Build, tree: Path) -> None:
 
 def _add_concrete(build: Build, tree: Path) -> None:
     with tempfile.TemporaryDirectory(dir=build.cache) as scratch:
-        _install(build, installed.CONCRETE_PACKAGE.read_text(), Path(scratch), tree)
+        _install(build, installed.CONCRETE_PACKAGE.read_text(), Path(scratch), tree, f"--python-version={WHEEL_PYTHON}")
         home = tree / place_in_package(installed.concrete_home())
         link_into(Path(scratch, installed.CONCRETE_FOLDER), home / installed.CONCRETE_FOLDER)
 
 
-def _install(build: Build, requirements: str, target: Path, tree: Path) -> None:
-    """Installs into ``target``, and records in ``tree`` what that was."""
+def _pip_options(build: Build, target: Path) -> list[str]:
     tags = [*(f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 16, -1)), "manylinux2014"]
+    platforms = [f"--platform={tag}_{build.architecture.machine}" for tag in tags]
+    return ["--no-cache-dir", "--no-compile", f"--target={target}", *platforms]
+
+
+def _install(build: Build, requirements: str, target: Path, tree: Path, *options: str) -> None:
+    """Installs into ``target``, and records in ``tree`` what is there."""
     with tempfile.NamedTemporaryFile("w") as file:
         print(requirements, file=file, flush=True)
         run(
-            *(conda.tool(build, "python"), "-m", "pip", "install", "--disable-pip-version-check", "--no-cache-dir"),
-            *("--require-hashes", "--no-deps", "--no-build-isolation", "--no-compile", "--target", target, "-r", file.name),
-            *(f"--platform={tag}_{build.architecture.machine}" for tag in tags),
+            *(conda.tool(build, "python"), "-m", "pip", "install", "--disable-pip-version-check", *_pip_options(build, target)),
+            *("--require-hashes", "--no-deps", "--no-build-isolation", *options, "-r", file.name),
             env=_compiler_settings(build),
         )
     for folder in target.glob("*.dist-info"):
         metadata = Distribution.at(folder).metadata
-        licence = (metadata["License-Expression"] or metadata["License"] or "").strip().partition("\n")[0]
+        licence = (metadata.get("License-Expression") or metadata.get("License") or "").strip().partition("\n")[0]
         component = Component("pypi", metadata["Name"].lower().replace("_", "-"), metadata["Version"], licence)
         record(tree, component, folder, licence_files(folder.rglob("*")))
     for library in target.glob("*.libs/*"):
@@ -113,8 +123,8 @@ def _compiler_settings(build: Build) -> dict[str, str]:
     gcc, python, machine = conda.compiler(build), conda.packaged_python(build), build.architecture.machine
     return {
         "CC": str(gcc),
-        "CFLAGS": f"-O2 -DNDEBUG -I{python}/include -I{python}/include/python3.11",
+        "CFLAGS": f"-O2 -DNDEBUG -I{python}/include -I{python}/include/python3.14",
         "LDSHARED": f"{gcc} -shared -s -L{python}/lib -Wl,-rpath,$ORIGIN/../../..",
-        "SETUPTOOLS_EXT_SUFFIX": f".cpython-311-{machine}-linux-gnu.so",
+        "SETUPTOOLS_EXT_SUFFIX": f".cpython-314-{machine}-linux-gnu.so",
         "_PYTHON_HOST_PLATFORM": f"linux-{machine}",
     }

@@ -1,34 +1,26 @@
-"""Makes fresh environments of each Python that is here."""
+"""Makes fresh environments."""
 
 import os
 import re
-import shutil
 import subprocess
+import sys
 import time
 from importlib.metadata import distributions
 from pathlib import Path
 
-import pytest
+from install_coincurve import PIN
 
 ROOT = Path(__file__).parents[2]
 CONSTRAINTS = ROOT / "constraints.txt"
-COMPILED = {"fastecdsa"}
-"""The one dependency for which the manual asks for a compiler."""
-
-
-def interpreter(version: str) -> str:
-    """On the PATH, or one of pyenv's."""
-    of_pyenv = sorted(Path(os.environ.get("PYENV_ROOT", "~/.pyenv")).expanduser().glob(f"versions/{version}.*/bin/python"))
-    found = [str(of_pyenv[-1])] if of_pyenv else [found for found in (shutil.which(f"python{version}"),) if found]
-    if not found:
-        pytest.skip(f"no Python {version} here")
-    return found[0]
+COINCURVE = ROOT / "packaging/install_coincurve.py"
+COMPILED = {"fastecdsa", "miniupnpc"}
+"""The dependencies for which the manual asks for a compiler."""
 
 
 class Environment:
     """A fresh one, made as docs/how-to/install.md says."""
 
-    def __init__(self, python: str, directory: Path) -> None:
+    def __init__(self, directory: Path, python: str = sys.executable) -> None:
         self.directory = directory
         self.bin = directory / "bin"
         subprocess.run([python, "-m", "venv", "--upgrade-deps", directory], check=True)
@@ -60,7 +52,7 @@ class Environment:
 
 def untested(directory: Path) -> set[str]:
     """Returns the packages of an environment whose versions requirements.txt does not have."""
-    tested = (ROOT / "requirements.txt").read_text().split()
+    tested = (ROOT / "requirements.txt").read_text().split() + PIN.split()
     installed = distributions(path=[str(path) for path in directory.glob("lib/*/site-packages")])
     versions = {re.sub("[_.]", "-", package.name.lower()): package.version for package in installed}
     return {name for name, version in versions.items() if f"{name}=={version}" not in tested} - {"pip", "setuptools"}

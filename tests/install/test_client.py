@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.install.environments import CONSTRAINTS, PYTHONS, ROOT, Environment, interpreter, untested
+from tests.install.environments import CONSTRAINTS, ROOT, Environment, untested
 from tests.oidc.office import open_office
 from tests.oidc.provider import ADA, running_provider
 from veil.cli.main import sections
@@ -31,34 +31,34 @@ pytestmark = pytest.mark.timeout(1800)
 
 @pytest.fixture(scope="module")
 def pipx(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    environment = Environment(sys.executable, tmp_path_factory.mktemp("pipx"))
+    environment = Environment(tmp_path_factory.mktemp("pipx"))
     environment.run("pip", "install", "pipx")
     return environment.bin / "pipx"
 
 
-def install(pipx: Path, version: str, home: Path) -> str:
-    """Installs from the git URL for the first Python, and else from the wheel. Returns the command."""
+def install(pipx: Path, way: str, home: Path) -> str:
+    """Installs from the git URL or from the wheel. Returns the command."""
     (programs := home / "bin").mkdir()
     (programs / "git").symlink_to(str(shutil.which("git")))
     source = f"veil-client @ git+file://{ROOT}#subdirectory=packaging/client"
-    if version != PYTHONS[0]:
+    if way == "wheel":
         subprocess.run(
             [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", home], cwd=ROOT / "packaging/client", check=True
         )
         source = str(*home.glob("*.whl"))
     variables = {"PATH": str(programs), "PIPX_HOME": str(home), "PIPX_BIN_DIR": str(programs), "PIPX_MAN_DIR": str(home / "man")}
-    command = [pipx, "install", "--python", interpreter(version), f"--pip-args=--constraint={CONSTRAINTS}", source]
+    command = [pipx, "install", "--python", sys.executable, f"--pip-args=--constraint={CONSTRAINTS}", source]
     subprocess.run(command, env=os.environ | variables | {"PIP_ONLY_BINARY": ":all:"}, cwd=home, check=True)
     assert untested(home / "venvs/veil-client") == {"veil-client"}
     size_mb = sum(path.lstat().st_blocks for path in (home / "venvs").rglob("*")) >> 11
-    print(f"\npython{version}: a client, {size_mb} MB")
+    print(f"\n{way}: a client, {size_mb} MB")
     assert size_mb <= CLIENT_MB
     return str(programs / "veil")
 
 
-@pytest.mark.parametrize("version", PYTHONS)
-async def test_it_signs_in_and_applies(version: str, pipx: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
-    command = await asyncio.to_thread(install, pipx, version, home := tmp_path_factory.mktemp("laptop"))
+@pytest.mark.parametrize("way", ["git", "wheel"])
+async def test_it_signs_in_and_applies(way: str, pipx: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+    command = await asyncio.to_thread(install, pipx, way, home := tmp_path_factory.mktemp("laptop"))
 
     async def veil(words: str, code: int = 0) -> str:
         ran = await office.run(command, *words.split(), PATH=str(home / "bin"), PYTHONPATH="")
@@ -72,7 +72,7 @@ async def test_it_signs_in_and_applies(version: str, pipx: Path, tmp_path_factor
             await veil("apply -f manifests/hello.yaml")
             assert re.search("^hello ", await veil("get workloads"), re.M)
             await veil("logout")
-            for name in (name for commands in sections().values() for name in commands if version == PYTHONS[0]):
+            for name in (name for commands in sections().values() for name in commands if way == "git"):
                 assert "Usage: " in await veil(f"help {name}")
             for words in FOR_NODES:
                 assert "only Veil's client is installed" in await veil(f"{words} --dir {home}/node", code=1), words

@@ -1,4 +1,4 @@
-"""Veil as its users install it: from its wheel, with pip, into a fresh environment of each Python that is here.
+"""Veil as its users install it: from its wheel, with pip, into a fresh environment.
 
 Prints what each step took. Seconds depend on the machine, so their causes are held: the size, and what has to be compiled.
 """
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.install.environments import CONSTRAINTS, PYTHONS, ROOT, Environment, interpreter, untested
+from tests.install.environments import COINCURVE, CONSTRAINTS, ROOT, Environment, untested
 
 NODE_MB, MEMBER_MB = 420, 520
 """At most, without and with what evaluates."""
@@ -52,9 +52,9 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return built
 
 
-@pytest.mark.parametrize("version", PYTHONS)
-def test_a_node_and_then_a_member_of_a_committee(version: str, wheel: Path, tmp_path: Path) -> None:
-    environment = Environment(interpreter(version), tmp_path / f"python{version}")
+def test_a_node_and_then_a_member_of_a_committee(wheel: Path, tmp_path: Path) -> None:
+    environment = Environment(tmp_path / "member")
+    environment.run("python", COINCURVE)
     environment.timed("a node", NODE_MB, "pip", "install", "--no-cache-dir", "--constraint", CONSTRAINTS, wheel)
     assert untested(environment.directory) == {"veil"}
     environment.run("veil", "apply", "--dry-run=client", "-f", "manifests/hello.yaml")
@@ -65,22 +65,23 @@ def test_a_node_and_then_a_member_of_a_committee(version: str, wheel: Path, tmp_
 
 def test_from_a_git_url(tmp_path: Path) -> None:
     """What is committed, without what it depends on: that is the same."""
-    environment = Environment(interpreter(PYTHONS[0]), tmp_path / "git")
+    environment = Environment(tmp_path / "git")
     environment.run("pip", "install", "--no-deps", f"git+file://{ROOT}")
     assert list(environment.directory.glob("lib/*/site-packages/veil/manifests/hello.yaml"))
 
 
 def test_a_release_by_its_commit(tmp_path: Path) -> None:
-    environment = Environment(interpreter(PYTHONS[0]), tmp_path / "release")
-    environment.run("pip", "install", "--no-deps", f"git+file://{ROOT}@75cc57b7")
+    environment = Environment(tmp_path / "release")
+    environment.run("pip", "install", "--no-deps", "--ignore-requires-python", f"git+file://{ROOT}@75cc57b7")
     assert "Version: 0.3.0" in environment.run("pip", "show", "veil")
     environment.run("pip", "install", "--no-deps", "--upgrade", f"git+file://{ROOT}")
     assert "Version: 0.3.0" not in environment.run("pip", "show", "veil")
 
 
 def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> None:
-    """Its unit tests that `make test` runs, on the newest Python."""
-    environment = Environment(interpreter(PYTHONS[-1]), tmp_path / "tested")
+    """Its unit tests that `make test` runs."""
+    environment = Environment(tmp_path / "tested")
+    environment.run("python", COINCURVE)
     environment.run("pip", "install", wheel, *TOOLS)
     tests = [f"tests/unit/{part}" for part in ("api", "node", "secrecy", "host/agent", "host/runtime", "model/store")]
     ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from install_coincurve import PIN
 from tests.package.systems import CHECKOUT, DEB, TAR
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(2 * 3600)]
@@ -39,7 +40,7 @@ def test_the_package_is_small_and_its_bill_names_the_tested_versions(tree: Path)
     assert max(DEB.stat().st_size, TAR.stat().st_size) <= SIZE_MAX_BYTES
     urls = {component["purl"] for component in json.loads((tree / "share/doc/veil/bom.cdx.json").read_text())["components"]}
     libraries = {url for url in urls if url.startswith("pkg:pypi/")}
-    pins = re.findall(r"^(\S+)==(\S+)", (CHECKOUT / "requirements.txt").read_text(), re.MULTILINE)
+    pins = re.findall(r"^(\S+)==(\S+)", (CHECKOUT / "requirements.txt").read_text() + PIN, re.MULTILINE)
     assert libraries <= {f"pkg:pypi/{name}@{version}" for name, version in pins}
     assert len(libraries) == len(list(tree.glob("lib/*/site-packages/*.dist-info"))), "Concrete's place there has Veil"
     for name in ("conda/python", "conda/cosign", "pypi/concrete-python", "golang/github.com/ethereum/go-ethereum", "npm/preact"):

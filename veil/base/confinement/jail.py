@@ -22,8 +22,6 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from veil.base import presence
-
 EXIT_UNCONFINED = 125
 """The exit code if the program was not started."""
 
@@ -72,7 +70,7 @@ def _mount(source: str, target: str, flags: int, kind: str = "", options: str = 
 def _bind(source: str, target: str, flags: int) -> None:
     """Bind-mounts ``source`` without what is mounted below it, and keeps the restrictions of its present mount."""
     Path(target).parent.mkdir(parents=True, exist_ok=True)
-    if presence.is_dir(Path(source)):
+    if Path(source).is_dir():
         Path(target).mkdir()
     else:
         Path(target).touch()
@@ -103,7 +101,7 @@ def _build_root(plan: dict[str, Any]) -> None:
     root = plan["root"]
     _mount("tmpfs", root, _NOSUID | _NODEV, "tmpfs", f"size={plan.get('files_mib', 4)}m,mode=700")
     for path in plan.get("system", _SYSTEM):
-        if presence.exists(Path(path)):
+        if Path(path).exists():
             _bind(path, root + path, _RDONLY | _NODEV)
     for path in _DEVICES:
         _bind(path, root + path, _RDONLY)

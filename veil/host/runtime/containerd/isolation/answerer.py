@@ -34,8 +34,6 @@ from pathlib import Path
 from queue import SimpleQueue
 from weakref import WeakValueDictionary
 
-from veil.base import presence
-
 PROGRAM = "answerer.py"
 PYTHON = "python"
 CGROUPS = "cgroup-files"
@@ -161,7 +159,7 @@ class Keeper:
                 self._peer.shutdown(socket.SHUT_RDWR)
 
     def _is_wanted(self) -> bool:
-        return not self._stopped.is_set() and presence.exists(self._home / PROGRAM)
+        return not self._stopped.is_set() and (self._home / PROGRAM).exists()
 
     def _follow(self, peer: socket.socket) -> None:
         peer.settimeout(PATIENCE_S)
