@@ -14,6 +14,13 @@ from veil.base import presence
 QUESTIONS = (presence.exists, presence.is_dir, presence.is_file, presence.is_symlink, presence.is_mount)
 OF_PATH = {name for name in dir(Path) if name.startswith("is_")} - {"is_absolute", "is_relative_to", "is_reserved"} | {"exists"}
 
+ASKING = {
+    "base/presence.py": "the one place",
+    "base/confinement/jail.py": "runs without Veil, and then mounts less",
+    "cluster/chain/artifacts.py": "asks for a resource of the package",
+    "host/runtime/containerd/isolation/answerer.py": "runs without Veil, and the node starts it again",
+}
+
 
 def asks_a_path(node: ast.AST) -> bool:
     """An ``entry`` is one of ``os.scandir``, whose methods raise."""
@@ -28,8 +35,7 @@ def asks_a_path(node: ast.AST) -> bool:
 def test_the_product_asks_no_path_itself() -> None:
     sources = Path(veil.__file__).parent
     found = [path for path in sources.rglob("*.py") if any(map(asks_a_path, nodes_of(path.read_text())))]
-    resources = sources / "cluster/chain/artifacts.py"  # it asks for a file of the package, which may be no Path
-    assert set(found) == {sources / "base/presence.py", resources}, "use veil.base.presence"
+    assert {str(path.relative_to(sources)) for path in found} == ASKING.keys(), "use veil.base.presence"
 
 
 def test_the_answers_are_those_of_a_path(tmp_path: Path) -> None:

@@ -1,5 +1,6 @@
 """What ``veil.client`` gives to programs: its public classes, functions and kinds, with the parameters that they take."""
 
+import enum
 import importlib
 import inspect
 import os
@@ -43,6 +44,8 @@ def _calls(module: ModuleType) -> Iterator[tuple[str, Callable[..., Any]]]:
 
 def _signature(path: str, call: Callable[..., Any]) -> Entries:
     found: Entries = {Name("client", path, "()"): {"awaited": inspect.iscoroutinefunction(call)}}
+    if isinstance(call, enum.EnumType):  # its parameters are Python's own, and change with its version
+        return found
     parameters = [one for one in inspect.signature(call).parameters.values() if one.name != "self"]
     for place, parameter in enumerate(parameters, 1):
         found[Name("client", path, parameter.name)] = _parameter(parameter, place)

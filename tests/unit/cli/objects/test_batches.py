@@ -353,6 +353,7 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     assert {room for part, room in packages if part in ("model", "base")} == {
         "kube_rules",
         "manifest",
+        "outbound",
         "output",
         "released",
         "wire",
