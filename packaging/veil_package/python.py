@@ -96,7 +96,8 @@ def _install(build: Build, requirements: str, target: Path, tree: Path, *options
     with tempfile.NamedTemporaryFile("w") as file:
         print(requirements, file=file, flush=True)
         run(
-            *(conda.tool(build, "python"), "-m", "pip", "install", "--disable-pip-version-check", *_pip_options(build, target)),
+            *(conda.tool(build, "python"), "-m", "pip", "install", "--disable-pip-version-check"),
+            *_pip_options(build, target),
             *("--require-hashes", "--no-deps", "--no-build-isolation", *options, "-r", file.name),
             env=_compiler_settings(build),
         )
