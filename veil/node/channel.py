@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from functools import lru_cache
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.concurrency.task_set import TaskSet
 from veil.base.identity import peer_id_text
 from veil.base.types import Address, Generation, NamespaceId, ObjectId, PeerId, namespace_of
@@ -224,7 +225,7 @@ class ChannelSwitch:
         """Returns the address of a channel that was given up while this node was off; empty once the node has caught up."""
         if self._caught_up():
             return ""
-        return next((path.stem.partition("-")[2] for path in self._directory.glob("channel-0x*.db")), "")
+        return next((path.stem.partition("-")[2] for path in presence.glob(self._directory, "channel-0x*.db")), "")
 
     def _begin(self, address: Address) -> Channel:
         channel = self._make(self._directory / f"channel-{address}.db", address)

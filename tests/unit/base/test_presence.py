@@ -25,6 +25,8 @@ ASKING = {
 def asks_a_path(node: ast.AST) -> bool:
     """An ``entry`` is one of ``os.scandir``, whose methods raise."""
     match node:
+        case ast.Call(func=ast.Attribute(attr="glob"), args=[_]):
+            return True
         case ast.Call(func=ast.Attribute(value=receiver, attr=name), args=[]):
             return name in OF_PATH and ast.unparse(receiver) != "entry"
         case ast.Attribute(value=ast.Name(id="Path"), attr=name):
@@ -45,6 +47,9 @@ def test_the_answers_are_those_of_a_path(tmp_path: Path) -> None:
     for name in ("/", ".", "file", "file/below", "link", "dangling", "loop", "missing", "nul\0"):
         path = tmp_path / name
         assert [ask(path) for ask in QUESTIONS] == [getattr(path, ask.__name__)() for ask in QUESTIONS], name
+    (tmp_path / "folder/.inner").mkdir(parents=True)
+    for pattern in ("*", "f*", "[!f]*", "*/*", "*/.inner", "folder/*", "file", "file/*", "missing", "missing/*"):
+        assert sorted(presence.glob(tmp_path, pattern)) == sorted(tmp_path.glob(pattern)), pattern
 
 
 @pytest.mark.parametrize("code", [errno.EIO, errno.EACCES])
@@ -53,6 +58,10 @@ def test_an_error_of_the_disk_or_of_rights_is_raised(code: int, monkeypatch: pyt
         raise OSError(code, os.strerror(code))
 
     monkeypatch.setattr(Path, "stat", fail)
+    monkeypatch.setattr(os, "listdir", fail)
+    for pattern in ("channel-*.db", "tokens") if code == errno.EIO else ():
+        with pytest.raises(OSError, match=os.strerror(code)):
+            list(presence.glob(Path("node"), pattern))
     for ask in QUESTIONS:
         with pytest.raises(OSError, match=os.strerror(code)):
             ask(Path("journal.db"))

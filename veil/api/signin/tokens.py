@@ -92,7 +92,7 @@ class IssuedTokens:
         self.on_end: Callable[[], None] = lambda: None
         """Is called when a token's file is gone."""
         self._by_digest: dict[str, IssuedToken] = {}
-        for path in folder.glob("*.json"):
+        for path in presence.glob(folder, "*.json"):
             try:
                 record = msgspec.json.decode(path.read_bytes(), type=IssuedToken)
                 if path != self._path(record):

@@ -86,7 +86,7 @@ class Requests:
                 headers={**(headers or {}), **route.headers},
                 params=params,
                 data=data,
-                ssl=trust or trust_for(url),
+                ssl=trust or trust_for(url, route.proxy),
                 allow_redirects=False,
                 proxy=route.proxy,
                 proxy_headers=route.proxy_headers,

@@ -16,11 +16,14 @@ def trusting(*, cafile: Path | str | None = None, cadata: str | None = None) -> 
     return context
 
 
-def trust_for(url: str) -> ssl.SSLContext | Literal[True]:
-    """Returns aiohttp's ``ssl`` for the system's authorities. They take a megabyte, so only a URL with TLS loads them."""
-    return _system_trust() if url.lower().startswith(("https:", "wss:")) else True
+def trust_for(url: str, proxy: object = None) -> ssl.SSLContext | Literal[True]:
+    """Returns aiohttp's ``ssl`` for the system's authorities. They take a megabyte, so only TLS loads them."""
+    has_tls = any(str(place).lower().startswith(("https:", "wss:")) for place in (url, proxy))
+    return _system_trust() if has_tls else True
 
 
 @cache
 def _system_trust() -> ssl.SSLContext:
-    return trusting()
+    context = trusting()
+    context.set_alpn_protocols(["http/1.1"])  # as aiohttp's own context does
+    return context

@@ -146,7 +146,7 @@ class Layout:
                 f"{self.record} is not the record of a cluster: {error}",
                 hint="another version of Veil may have written it: end that cluster's processes, then remove the directory",
             ) from error
-        for path in self.root.glob("nodes/*/*.process"):
+        for path in presence.glob(self.root, "nodes/*/*.process"):
             if path.stem in self.services and (process := read_record(path)):
                 record.put(
                     ProcessRecord(role=f"{path.parent.name}/{path.stem}", pid=process.pid, started_ticks=process.start_ticks)

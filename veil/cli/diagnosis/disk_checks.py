@@ -38,5 +38,5 @@ def is_encrypted(device: Path) -> bool:
     """True if ``device`` encrypts, or all devices below it do, as with LVM on LUKS."""
     if presence.exists(uuid := device / "dm/uuid") and uuid.read_text().startswith(_ENCRYPTING):
         return True
-    below = list(device.glob("slaves/*"))
+    below = list(presence.glob(device, "slaves/*"))
     return bool(below) and all(map(is_encrypted, below))

@@ -207,7 +207,7 @@ class NewMachine:
 
     def _lacks(self) -> Iterator[str]:
         if not presence.exists(self.directory / FILE):
-            if any(not path.name.startswith(_ALLOWED_PREFIXES) for path in self.directory.glob("*")):
+            if any(not path.name.startswith(_ALLOWED_PREFIXES) for path in presence.glob(self.directory, "*")):
                 yield f"{self.directory} is not empty: name a new --dir"
             yield from self._taken_ports()
         if not os.access(nearest := self._nearest_folder(), os.W_OK):

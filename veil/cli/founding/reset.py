@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from veil.base import presence
 from veil.cli.founding.questions import directory_option
 from veil.cli.founding.running import file_errors
 from veil.cli.registry.administration import output_option
@@ -73,7 +74,7 @@ def reset(directory: Path, keys: bool, claims: bool, yes: bool, output: str) -> 
     if not yes:
         _ask(directory)
     reset_node(footprint, Steps().step, keys=keys, claims=claims)
-    kept_files = sorted(path.name for path in directory.glob("*"))
+    kept_files = sorted(path.name for path in presence.glob(directory, "*"))
     if output == "json":
         click.echo(dump({"directory": str(directory), "warnings": warnings.texts, "kept": kept_files}, output))
     elif footprint.is_node:

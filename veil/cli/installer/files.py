@@ -33,7 +33,7 @@ class Installation:
     @property
     def version(self) -> str:
         """The installed version; empty if there is none."""
-        folders = self.prefix.glob("lib/python3*/site-packages/veil-*.dist-info")
+        folders = presence.glob(self.prefix, "lib/python3*/site-packages/veil-*.dist-info")
         return next((folder.stem.removeprefix("veil-") for folder in folders), "")
 
     def holds(self, path: Path) -> bool:

@@ -115,5 +115,5 @@ def _remove_unit_copies(copies: Sequence[Path]) -> None:
     for copy in copies:
         copy.unlink()
         # The link that enables the unit still leads to the removed copy.
-        if any(link.name == copy.name for link in units.COPIES.glob("*.wants/*")):
+        if any(link.name == copy.name for link in presence.glob(units.COPIES, "*.wants/*")):
             units.systemctl("reenable", "--no-reload", copy.name)

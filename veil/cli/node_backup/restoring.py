@@ -46,7 +46,7 @@ class RestoredDirectory:
         """Raises Conflict if the directory is in use. It may have claims' data, a containerd, and the remains of this restore."""
         if is_half_restored(self._directory) and self._has_content(MARK, self._mark):
             return
-        for path in sorted(self._directory.glob("*")):
+        for path in sorted(presence.glob(self._directory, "*")):
             if not path.name.startswith(_ALLOWED_PREFIXES) and fate_of(path.name) is not FileFate.DATA:
                 hint = "name a new --dir, or stop its services and move all but claims/ and share.img away"
                 raise Conflict(f"{self._directory} is in use: it has {path.name}", hint=hint)

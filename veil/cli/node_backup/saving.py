@@ -123,7 +123,7 @@ def _small_blobs(directory: Path) -> Entries:
     sizes = []
     room_bytes = BLOBS_MAX_BYTES
     entries: Entries = {}
-    for path in directory.glob(f"blobs/{'[0-9a-f]' * 64}"):
+    for path in presence.glob(directory, f"blobs/{'[0-9a-f]' * 64}"):
         with suppress(FileNotFoundError):
             sizes.append((path.stat().st_size, path))
     for size_bytes, path in sorted(sizes):

@@ -25,7 +25,7 @@ They stay as long as keys or claims do.
 
 
 def claim_folders(directory: Path) -> list[Path]:
-    return [path for path in (directory / "claims").glob("*") if re.match(r"[0-9a-f]{64}\.", path.name)]
+    return [path for path in presence.glob(directory / "claims", "*") if re.match(r"[0-9a-f]{64}\.", path.name)]
 
 
 def paths_to_delete(settings: NodeSettings, *, keys: bool, claims: bool) -> list[Path]:
@@ -45,7 +45,9 @@ def paths_to_delete(settings: NodeSettings, *, keys: bool, claims: bool) -> list
     if not keeps_claims and (keys or (claims and not presence.exists(directory / "peer.key"))):
         paths += [directory / _RECORDS, claims_root / DISK_MARK]
     if keys:
-        node_files = [path for path in directory.glob("*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)]
+        node_files = [
+            path for path in presence.glob(directory, "*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)
+        ]
         node_files = [path for path in node_files if path.name not in (_RECORDS, "lost+found")]
         paths += sorted(node_files, key=lambda path: path.name in MARKS)
     paths = [path.parent.resolve() / path.name for path in paths if os.path.lexists(path)]

@@ -228,7 +228,7 @@ def _files(path: Path, recursive: bool) -> list[Path]:
 
     if not presence.is_dir(path):
         return [path]
-    entries = path.rglob("*") if recursive else path.glob("*")
+    entries = path.rglob("*") if recursive else presence.glob(path, "*")
     return sorted(file for file in entries if file.suffix in SUFFIXES and presence.is_file(file))
 
 

@@ -8,6 +8,7 @@ from functools import lru_cache
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.cluster.members_chain.files import ChainFiles
 from veil.cluster.members_chain.rules.genesis import Genesis
@@ -21,7 +22,7 @@ class MembershipHistory:
         self._folder = files.consensus(genesis) / "members"
         self._start = genesis.start
         self._bars = genesis.bars
-        self._changes = sorted(int(path.name) for path in self._folder.glob("[0-9]*"))
+        self._changes = sorted(int(path.name) for path in presence.glob(self._folder, "[0-9]*"))
         self._cached = lru_cache(maxsize=4)(self._read)
 
     def last_change(self, number: int) -> int:

@@ -71,7 +71,7 @@ class Receiving:
 
 def pushed_files(directory: Path) -> Iterator[tuple[PeerId, Path, os.stat_result]]:
     """Yields each content of the store in ``directory`` that counts against a peer's quota. It writes nothing."""
-    for marker in directory.glob(f"{PUSHED_BY}/*/*"):
+    for marker in presence.glob(directory, f"{PUSHED_BY}/*/*"):
         with suppress(FileNotFoundError):
             yield PeerId(bytes.fromhex(marker.parent.name)), directory / marker.name, (directory / marker.name).stat()
 
@@ -174,15 +174,15 @@ class BlobStore:
     def drop(self, digest: Digest) -> None:
         """Removes a content, and the records of the peers that pushed it."""
         self.path(digest).unlink(missing_ok=True)
-        for folder in self.directory.glob(f"{PUSHED_BY}/*"):
+        for folder in presence.glob(self.directory, f"{PUSHED_BY}/*"):
             (folder / digest.hex()).unlink(missing_ok=True)
 
     def sweep(self) -> None:
         """Removes what a killed process left unfinished. While a command or the node writes, that waits for the next sweep."""
         with suppress(BlockingIOError), self._locked(fcntl.LOCK_EX | fcntl.LOCK_NB):
-            for path in self.directory.glob(f"{_UNFINISHED}*"):
+            for path in presence.glob(self.directory, f"{_UNFINISHED}*"):
                 path.unlink(missing_ok=True)
-        for path in self.directory.glob(f"{_BEGUN}*"):
+        for path in presence.glob(self.directory, f"{_BEGUN}*"):
             if time.time() - path.stat().st_mtime > BEGUN_KEPT_S:
                 path.unlink(missing_ok=True)
 

@@ -13,11 +13,11 @@ def convert_folder(root: Path, programs: Path, acting_on: Callable[[Path], Abstr
 
     Within ``acting_on`` this process has only the rights of the programs' user.
     """
-    for earlier in root.glob("signed-*.json"):
+    for earlier in presence.glob(root, "signed-*.json"):
         signed = earlier.read_bytes()
         with acting_on(programs / earlier.name) as path:
             if not presence.exists(path):
                 replace_file(path, signed)
         earlier.unlink()
-    for copy in root.glob("data/consensus-*/config/node_key.json"):
+    for copy in presence.glob(root, "data/consensus-*/config/node_key.json"):
         copy.unlink()

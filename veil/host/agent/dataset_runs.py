@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Clock
 from veil.host.agent.backoff import NOT_STARTED_CODE
@@ -63,7 +64,7 @@ class DatasetRuns:
         self._folder = folder
         self._record = record
         self._clock = clock
-        self.uses: dict[str, DatasetUse] = {path.stem: _read(path) for path in folder.glob("*.json")}
+        self.uses: dict[str, DatasetUse] = {path.stem: _read(path) for path in presence.glob(folder, "*.json")}
         """By Instance."""
 
     async def use_of(self, instance: str) -> DatasetUse | None:

@@ -147,7 +147,7 @@ class WaitingPrograms:
 
     def of(self, dataset: str) -> list[WaitingProgram]:
         """Returns what the node has refused for ``dataset``, the oldest first."""
-        programs = [waiting for path in (self._folder / dataset).glob("*.json") if (waiting := _read(path)) is not None]
+        programs = [waiting for path in presence.glob(self._folder / dataset, "*.json") if (waiting := _read(path)) is not None]
         return sorted(programs, key=lambda waiting: (waiting.at_s, waiting.program.id))
 
     def add(self, dataset: str, waiting: WaitingProgram) -> None:

@@ -108,7 +108,7 @@ class HeldResults:
 
     def on(self, dataset: str) -> dict[str, HeldResult]:
         """Returns the results of runs on ``dataset`` by Instance, the oldest first."""
-        results = {path.parent.name: self.of(path.parent.name) for path in self._folder.glob("*/result.json")}
+        results = {path.parent.name: self.of(path.parent.name) for path in presence.glob(self._folder, "*/result.json")}
         own = [(instance, result) for instance, result in results.items() if result and dataset in result.datasets]
         return dict(sorted(own, key=lambda pair: pair[1].at_s))
 

@@ -195,7 +195,7 @@ class PrivateContainerd:
         if not presence.is_symlink(self._state):
             remove_tree(self._state)
         leftovers.remove_cgroups(self.cgroup_parent)
-        for path in (self._record, *self.directory.glob("*.sock"), self.socket.with_name(self.socket.name + ".ttrpc")):
+        for path in (self._record, *presence.glob(self.directory, "*.sock"), self.socket.with_name(self.socket.name + ".ttrpc")):
             path.unlink(missing_ok=True)
 
     def _shims(self) -> list[ProcessId]:
@@ -211,7 +211,7 @@ class PrivateContainerd:
 
         Each task has a bundle here, and its shim a socket outside. A bundle that is being removed has a dot in front.
         """
-        bundles = (self._state / _TASKS).glob("*/*")
+        bundles = presence.glob(self._state / _TASKS, "*/*")
         return [socket_of(self.socket, bundle.parent.name, bundle.name.removeprefix(".")) for bundle in bundles]
 
 

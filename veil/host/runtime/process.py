@@ -302,7 +302,7 @@ async def _wait_for_exit(home: Path) -> None:
 
 def _list_containers(root: Path) -> list[Container]:
     containers = []
-    for path in sorted(root.glob("*/spec.json")):
+    for path in sorted(presence.glob(root, "*/spec.json")):
         with contextlib.suppress(FileNotFoundError):  # deleted in this moment
             containers.append(_view(path.parent))
     return containers

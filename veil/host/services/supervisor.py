@@ -17,6 +17,7 @@ from typing import Any
 import msgspec
 from msgspec import structs
 
+from veil.base import presence
 from veil.base.processes.child import PROXY, environment
 from veil.base.types import ClusterId, PeerId
 from veil.errors import ContainerFailed
@@ -280,7 +281,7 @@ class CarrierSupervisor:
 
 def end(directory: Path) -> None:
     """Ends all processes that serve the Instances of the node in ``directory``, if there are any. Blocks until they are gone."""
-    for record in directory.glob(RECORDS):
+    for record in presence.glob(directory, RECORDS):
         process = read_record(record)
         if process is not None and process.send(signal.SIGKILL):
             process.wait_gone_sync(END_S)

@@ -101,7 +101,7 @@ class ConsentFiles:
 
     def _read(self, suffix: str, kind: type[M]) -> dict[Epoch, M]:
         records = {}
-        for path in self._folder.glob(f"[0-9]*.{suffix}"):
+        for path in presence.glob(self._folder, f"[0-9]*.{suffix}"):
             try:
                 records[Epoch(int(path.stem))] = decode(path.read_bytes(), kind)
             except (OSError, ValueError, WireInvalid) as error:

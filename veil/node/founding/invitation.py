@@ -12,6 +12,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, structs
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Address, Secret
 from veil.cluster.chain.organisations.requests import JoinKind, JoinTerms
@@ -149,7 +150,7 @@ def keep_line(directory: Path, line: InvitationLine) -> None:
 
 def kept_lines(directory: Path, now_s: float) -> Iterator[InvitationLine]:
     """Yields the stored lines that still get an answer, with the present address, and deletes the others. Raises OSError."""
-    for path in sorted((directory / FOLDER).glob("0x*")):
+    for path in sorted(presence.glob(directory / FOLDER, "0x*")):
         with suppress(InvalidInput, FileNotFoundError):
             if (line := parse_line(path.read_text(errors="replace"))).expiry_s + KEPT_S > now_s:
                 yield structs.replace(line, host=line_host(own_address(directory, line.address)))

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Clock, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.cluster.mesh.ports import Mesh
@@ -72,7 +73,7 @@ class NamesKeeper:
             self._expire(namespace)
         async with self._writing:
             wanted = {self._path(namespace_of(row.object_id)) for row in self._projection.objects(KINDS["Namespace"])}
-            for path in set(self._folder.glob("*")) - wanted:
+            for path in set(presence.glob(self._folder, "*")) - wanted:
                 path.unlink()
 
     def _path(self, namespace: NamespaceId) -> Path:

@@ -86,7 +86,7 @@ class HomeKeys:
 
     async def sweep(self) -> None:
         """Deletes the files of the keys that this node needs no more. The view must be complete."""
-        if stored := set(self._folder.glob("*")):
+        if stored := set(presence.glob(self._folder, "*")):
             needed = {self._path(envelope, digest) for envelope in self._envelopes(None) for digest in _digests(envelope)}
             for path in stored - needed:
                 path.unlink()

@@ -14,6 +14,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.identity import Identity, seal
 from veil.base.types import Clock, NamespaceId, Obj, ObjectId, ReplicaKey
@@ -158,7 +159,7 @@ class UpdatedObjects:
         for replica in self._replicas.values():
             named |= {self._file_name(*_row_key(replica.binding, reference)) for reference in replica.sealed}
         self._updates = {name: update for name, update in self._updates.items() if name in named}
-        for path in self._folder.glob("[0-9]*") if self._is_known else ():
+        for path in presence.glob(self._folder, "[0-9]*") if self._is_known else ():
             if path.name not in named:
                 path.unlink(missing_ok=True)
 

@@ -5,6 +5,7 @@ import logging
 from collections import defaultdict
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import ClusterId, PeerId
 from veil.cluster.mesh.serving import CheckedHandler
@@ -33,7 +34,7 @@ class BookmarkKeeper:
 
     def sweep(self, projection: Projection) -> None:
         """Forgets the bookmarks of nodes that are no members. The view must be complete."""
-        for path in set(self._folder.glob("[!.]*")) - {self._folder / member.hex() for member in projection.members()}:
+        for path in set(presence.glob(self._folder, "[!.]*")) - {self._folder / member.hex() for member in projection.members()}:
             path.unlink()
 
     async def _check(self, sender: PeerId, payload: bytes) -> Signed:

@@ -98,7 +98,7 @@ def _replace_journal(directory: Path) -> None:
 
 
 def _remove(directory: Path, *patterns: str) -> None:
-    for path in [path for pattern in patterns for path in directory.glob(pattern)]:
+    for path in [path for pattern in patterns for path in presence.glob(directory, pattern)]:
         if presence.is_dir(path):
             remove_tree(path)
         else:

@@ -7,6 +7,7 @@ during an outage would start with the values that were sealed into its template.
 import asyncio
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import ObjectId, PeerId
 from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
@@ -38,7 +39,7 @@ class DepositKeeper:
     async def sweep(self) -> None:
         """Forgets the deposits of templates that are gone. The view must be complete."""
         async with self._writing:
-            if stored := set(self._folder.glob("*")):
+            if stored := set(presence.glob(self._folder, "*")):
                 workloads = (
                     find_workload(self._state.view, row.object_id) for row in self._state.projection.objects(KINDS["Workload"])
                 )

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import Clock, Obj
 from veil.base.write_steps import note_step
@@ -45,7 +46,7 @@ class RoleBook:
         self._in_effect: RolesInEffect | None = None
         self.write_count = 0
         """How many changes this node's own users have made."""
-        for path in sorted(folder.glob("*.roles")):
+        for path in sorted(presence.glob(folder, "*.roles")):
             try:
                 scope = decode(path.read_bytes(), RoleScope)
                 self._hold(scope, _objects_in(scope))

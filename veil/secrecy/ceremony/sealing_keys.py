@@ -58,7 +58,7 @@ class SealingKeys:
 
     def epochs(self) -> list[Epoch]:
         """Returns the numbers that have a key, in ascending order."""
-        return sorted(Epoch(int(path.stem)) for path in self._folder.glob("*.key") if path.stem.isdecimal())
+        return sorted(Epoch(int(path.stem)) for path in presence.glob(self._folder, "*.key") if path.stem.isdecimal())
 
     def forget(self, epoch: Epoch) -> None:
         """Overwrites and removes the key for ``epoch``, if there is one. An SSD or a snapshot can keep its bytes."""

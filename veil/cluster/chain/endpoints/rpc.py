@@ -302,7 +302,7 @@ class Rpc:
             self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=reads_netrc)  # noqa: TID251 - VEIL_CHAIN_RPC
         proxy, proxy_headers, login = ProxyRoute(None, None, {}) if self.is_local else route_to(self.url)
         headers = {"Content-Type": "application/json", **login}
-        trust = trust_for(self.url)
+        trust = trust_for(self.url, proxy)
         async with self._session.post(
             self.url, data=data, headers=headers, ssl=trust, proxy=proxy, proxy_headers=proxy_headers
         ) as response:

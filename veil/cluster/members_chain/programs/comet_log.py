@@ -13,7 +13,7 @@ def drop_old_files(home: Path) -> None:
 
     CometBFT keeps a gigabyte, and reads only the last height.
     """
-    for path in sorted((home / _FOLDER).glob("wal.[0-9]*"), key=lambda file: (len(file.name), file.name))[:-2]:
+    for path in sorted(presence.glob(home / _FOLDER, "wal.[0-9]*"), key=lambda file: (len(file.name), file.name))[:-2]:
         path.unlink(missing_ok=True)
 
 

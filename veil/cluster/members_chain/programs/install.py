@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
@@ -50,7 +51,7 @@ def program(name: str) -> str:
 
     After an update of Veil, the version that was installed last runs until the pinned one is built: a reboot may come first.
     """
-    installed = map(str, pinned_path(name).parents[1].glob(f"{name}-v*/{name}"))
+    installed = map(str, presence.glob(pinned_path(name).parents[1], f"{name}-v*/{name}"))
     if (path := _find(name) or max(installed, key=os.path.getmtime, default=None)) is None:
         raise ConfigInvalid(f"{name} {PINNED[name].version} is not installed", hint="run `veil chain install`")
     return path

@@ -6,6 +6,7 @@ content that was dropped stops counting without any notice.
 
 import shutil
 
+from veil.base import presence
 from veil.base.settings.groups import MeshLimits
 from veil.base.types import Digest, PeerId
 from veil.cluster.mesh.blobs import PUSHED_BY, BlobStore
@@ -76,7 +77,7 @@ class Quota:
     def _count(self, peer: PeerId) -> None:
         """Counts a peer's contents on the disk again, and forgets those that are gone."""
         used_bytes = 0
-        for marker in (self._directory / peer.hex()).glob("*"):
+        for marker in presence.glob(self._directory / peer.hex(), "*"):
             try:
                 used_bytes += self._store.path(Digest(bytes.fromhex(marker.name))).stat().st_size
             except FileNotFoundError:

@@ -151,7 +151,7 @@ class BackupEngine:
         """Returns the name by which this node knows its locks after a restart. It differs from one repository to the next."""
         if not self._identity:
             self._home.mkdir(mode=0o700, parents=True, exist_ok=True)
-            for leftover in self._home.glob("run-*"):
+            for leftover in presence.glob(self._home, "run-*"):
                 remove_tree(leftover)
             file = self._home / "identity"
             if not presence.exists(file) or not file.stat().st_size:

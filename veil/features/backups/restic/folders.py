@@ -29,7 +29,7 @@ def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, 
                 raise BackupFailed(BackupReason.FORBIDDEN, f"{repository.address} leads through a link", hint="remove the link")
             if create:
                 path.mkdir(mode=0o700, exist_ok=True)
-        if presence.exists(path / "config") or not any(path.glob("keys/*")):
+        if presence.exists(path / "config") or not any(presence.glob(path, "keys/*")):
             return path if presence.exists(path) else None
     except OSError as error:
         raise BackupFailed(

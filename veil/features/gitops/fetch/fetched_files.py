@@ -15,6 +15,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replacing
 from veil.base.types import Obj
 
@@ -128,7 +129,7 @@ def sweep_stores(base: Path, sources: Iterable[Obj], now_s: float) -> None:
     """
     namespaces = {store_of(base, source): source["metadata"].get("namespace") for source in sources}
     files: dict[str, list[tuple[float, int, Path]]] = defaultdict(list)
-    for folder in (base / _STORES).glob("*"):
+    for folder in presence.glob(base / _STORES, "*"):
         if folder in namespaces:
             FetchedFiles(folder, now_s).sweep()
             files[namespaces[folder]] += [(used_s, max(size, BLOCK_BYTES), path) for used_s, size, path in _files_in(folder)]
@@ -148,7 +149,7 @@ def sweep_stores(base: Path, sources: Iterable[Obj], now_s: float) -> None:
 def _files_in(folder: Path) -> list[tuple[float, int, Path]]:
     """Returns the last use, the size and the path of each file."""
     files = []
-    for path in folder.glob("*"):
+    for path in presence.glob(folder, "*"):
         with suppress(FileNotFoundError):
             status = path.stat()
             files.append((status.st_mtime, status.st_size, path))

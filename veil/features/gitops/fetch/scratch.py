@@ -8,6 +8,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from veil.base import presence
+
 PREFIX = "fetch-"
 
 
@@ -18,7 +20,7 @@ def scratch(base: Path) -> Iterator[Path]:
     A lock marks the folder as in use, and ends with its process.
     """
     base.mkdir(mode=0o700, parents=True, exist_ok=True)
-    for left in base.glob(f"{PREFIX}*"):
+    for left in presence.glob(base, f"{PREFIX}*"):
         with contextlib.suppress(OSError), _locked(left):
             shutil.rmtree(left, ignore_errors=True)
     with contextlib.ExitStack() as stack:

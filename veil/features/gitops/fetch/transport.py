@@ -224,7 +224,7 @@ def _pool(remote: Remote) -> urllib3.PoolManager:  # noqa: TID251 - veil.base.ou
     if proxy := proxy_for(https.address(remote)):
         remote.hosts.check_address(Server(remote.host))
         url, login = split_login(proxy)
-        return urllib3.ProxyManager(url, proxy_headers=login, **options)
+        return urllib3.ProxyManager(url, proxy_headers=login, proxy_ssl_context=https.trust(""), **options)
     pool = urllib3.PoolManager(**options)  # noqa: TID251 - veil.base.outbound judges its addresses
     pool.pool_classes_by_scheme = {"https": _connecting_to(remote.hosts)}
     return pool

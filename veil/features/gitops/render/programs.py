@@ -127,7 +127,7 @@ class RenderPrograms:
         """
         if self.has_namespaces:
             return tempfile.TemporaryDirectory()
-        for other in _MEMORY.glob(f"{_PREFIX}*"):
+        for other in presence.glob(_MEMORY, f"{_PREFIX}*"):
             with suppress(OSError):
                 if time.time() - other.stat().st_mtime > _ABANDONED_S:
                     shutil.rmtree(other)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import ReplicaKey
 from veil.model.wire.placement.rounds import InstanceStatus
@@ -52,7 +53,7 @@ class PodRecords:
     def adopt(self) -> None:
         """Reads what an agent before this one wrote."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
-        for path in self._root.glob(f"*{_SUFFIX}"):
+        for path in presence.glob(self._root, f"*{_SUFFIX}"):
             try:
                 key, record = msgspec.json.decode(path.read_bytes(), type=tuple[ReplicaKey, PodRecord])
             except msgspec.DecodeError:

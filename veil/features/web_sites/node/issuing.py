@@ -8,10 +8,13 @@ the account's key, so nothing has to be brought there first. Source: RFC 8555, 8
 import asyncio
 import base64
 import sys
+from functools import partial
+from typing import Any
 
 import msgspec
 
 from veil.base.outbound.proxies import for_libraries
+from veil.base.outbound.trust import trusting
 from veil.base.processes import subprocesses
 from veil.base.processes.child import OUTSIDE, environment
 from veil.errors import Refused, RequestFailed
@@ -75,6 +78,13 @@ def _new_account() -> Issued:
     return Issued(account=key.json_dumps(), thumbprint=base64.urlsafe_b64encode(key.thumbprint()).decode().rstrip("="))
 
 
+def _trust(adapter: Any, authorities: str) -> None:
+    """Gives an adapter of requests Veil's TLS context, also for the ways through a proxy."""
+    context = trusting(cafile=authorities or None)
+    adapter.poolmanager.connection_pool_kw["ssl_context"] = context
+    adapter.proxy_manager_for = partial(adapter.proxy_manager_for, ssl_context=context)
+
+
 def _request_certificate(order: Order) -> Issued:
     """Orders a certificate from the server. Raises the errors of the acme library."""
     from acme import challenges, client, crypto_util, errors, messages
@@ -85,6 +95,7 @@ def _request_certificate(order: Order) -> Issued:
 
     account = JWK.json_loads(order.account)
     net = client.ClientNetwork(account, alg=ES256, user_agent=AGENT)
+    _trust(net.session.get_adapter("https://"), order.authorities)
     server = client.ClientV2(client.ClientV2.get_directory(order.directory, net), net)
     try:
         server.new_account(messages.NewRegistration.from_data(terms_of_service_agreed=True))

@@ -108,7 +108,7 @@ class Logs:
     def adopt(self) -> None:
         """Registers the log files that an earlier agent has left. Blocks."""
         for stream in STREAMS:
-            for path in self.paths.root.glob(f"*/*/{stream}.log"):
+            for path in presence.glob(self.paths.root, f"*/*/{stream}.log"):
                 if path.parent.parent.name not in self.spared:
                     self._index_of(path)
 

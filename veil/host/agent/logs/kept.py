@@ -3,6 +3,7 @@
 from contextlib import suppress
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.types import ReplicaKey
 from veil.host.agent.logs.container_logs import Logs
 
@@ -34,7 +35,7 @@ class KeptLogs:
 
     def size_bytes(self, key: ReplicaKey) -> int:
         total = 0
-        for path in self._logs.paths.instance(key.text).glob("*/*"):
+        for path in presence.glob(self._logs.paths.instance(key.text), "*/*"):
             with suppress(OSError):  # it is being rotated
                 total += path.stat().st_size
         return total

@@ -94,7 +94,7 @@ def find_gpus(
     try:
         cards = {card.minor: card for card in nvml()}
     except NvmlAway as error:
-        if not has_file and any(_CARD.fullmatch(path.name) for path in dev.glob("nvidia*")):
+        if not has_file and any(_CARD.fullmatch(path.name) for path in presence.glob(dev, "nvidia*")):
             driver_problem = f"there are device nodes of GPUs, but {error}"
     else:
         gpus = [known for gpu in gpus if (known := _with_nvml(gpu, cards))]

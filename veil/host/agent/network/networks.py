@@ -146,7 +146,7 @@ def bridge_name(root: Path) -> str:
 def interfaces(root: Path) -> set[str]:
     """Returns the machine's ends of all links, and the bridge."""
     names = {bridge_name(root)}
-    for path in (root / "instances").glob(f"*/{RECORD}"):
+    for path in presence.glob(root / "instances", f"*/{RECORD}"):
         with contextlib.suppress(OSError, msgspec.DecodeError):
             names.add(msgspec.json.decode(path.read_bytes(), type=_Record).interface)
     return names

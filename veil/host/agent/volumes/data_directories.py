@@ -55,7 +55,7 @@ class DataDirectories:
         for path in (path for path in kept.expired if presence.is_dir(self._root / path)):
             log.info("removed the data of a deleted claim: %s", path[:16])
             remove_tree(self._root / path)
-        for home in filter(presence.is_dir, self._root.glob("[!.]*")):
+        for home in filter(presence.is_dir, presence.glob(self._root, "[!.]*")):
             mark = home / MARK
             now_s = self._clock.now_s()
             if home.name in kept.homes:

@@ -384,7 +384,7 @@ class Volumes:
                     volume.source.chmod(0o755)
                 if volume.files or not is_writable:
                     _fill(volume)
-                    layout = [path.name for path in volume.source.glob("..*") if volume.has_data_link]
+                    layout = [path.name for path in presence.glob(volume.source, "..*") if volume.has_data_link]
                     points = [path for path, is_file in volume.places.items() if is_file]
                     keep_only(volume.source, {*volume.files, *points, *layout})
                     if presence.is_dir(volume.copies):
@@ -435,7 +435,7 @@ class Volumes:
 
     def instances(self) -> set[str]:
         """Returns the Instances that have a directory here."""
-        return {path.name for path in self._root.glob("*")} | self.guests.names(INSTANCES)
+        return {path.name for path in presence.glob(self._root, "*")} | self.guests.names(INSTANCES)
 
     def are_allowed(self, volumes: Iterable[Volume]) -> bool:
         """True if the volumes want no path of the machine but those that its operator listed."""

@@ -122,7 +122,7 @@ class GuestClaims:
                     self._link(self._root / name, name)
                 elif not presence.is_symlink(self._root / name):
                     self._put_aside(name)
-            for home in self._root.glob("*"):
+            for home in presence.glob(self._root, "*"):
                 if is_lent(home) and not presence.exists(home) and self._guests.disk.is_mounted():
                     home.unlink(missing_ok=True)  # its claims still count as missing, and a backup can take its place
         finally:
@@ -131,10 +131,10 @@ class GuestClaims:
     async def idle(self, used: Collection[Path]) -> list[IdleClaim]:
         """Returns the guests' claims besides the ``used`` directories. Each is counted once after each use."""
         claims = {}
-        for home in filter(os.path.isdir, self._root.glob("*.*")):
+        for home in filter(os.path.isdir, presence.glob(self._root, "*.*")):
             if not (match := _HOME.match(home.name)) or self._guests.owns(owner := ObjectId(bytes.fromhex(match[1]))):
                 continue
-            for directory in set(home.glob("[!.]*")).difference(used):
+            for directory in set(presence.glob(home, "[!.]*")).difference(used):
                 if directory not in self._idle_bytes:
                     size_bytes = await asyncio.to_thread(tree_bytes, directory)
                     self._idle_bytes[directory] = size_bytes if size_bytes < UNCOUNTABLE else 0

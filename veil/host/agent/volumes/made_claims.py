@@ -81,7 +81,7 @@ class MadeClaims:
     def forget(self, *, paths: Collection[str], but_homes: Collection[str]) -> None:
         """Forgets the directories at ``paths``, and the folders that are gone and not among ``but_homes``."""
         if self._has_disk():
-            gone = [record.name for record in self._records.glob("*") if not os.path.lexists(self._root / record.name)]
+            gone = [record.name for record in presence.glob(self._records, "*") if not os.path.lexists(self._root / record.name)]
             for path in (*paths, *(home for home in gone if home not in but_homes)):
                 remove_tree(self._records / path)
 
@@ -94,7 +94,7 @@ class MadeClaims:
         return self._records / directory.parent.name / directory.name
 
     def _present(self) -> list[Path]:
-        return [path for path in self._root.glob("*/[!.]*") if presence.is_dir(path)]
+        return [path for path in presence.glob(self._root, "*/[!.]*") if presence.is_dir(path)]
 
     def _has_disk(self) -> bool:
         return presence.exists(self._root / DISK_MARK) or bool(self._present())

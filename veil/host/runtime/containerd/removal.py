@@ -6,6 +6,7 @@ An answerer is the process that serves containers their own /proc files (:mod:`v
 from contextlib import suppress
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import NotFound
 from veil.host.runtime.containerd.connection import ContainerdConnection
 from veil.host.runtime.containerd.isolation.groups import ContainerGroups
@@ -34,7 +35,7 @@ async def remove_namespace(connection: ContainerdConnection) -> None:
 def folders_of(socket: Path, namespace: str) -> list[Path]:
     """Returns the folders that drivers have made for a namespace."""
     homes = (socket.parent.resolve() / f"veil-{kind}" for kind in ("consoles", "joined", "launches", "mounts", "own", "views"))
-    return [folder for home in homes for folder in home.glob("*") if folder.name == namespace]
+    return [folder for home in homes for folder in presence.glob(home, "*") if folder.name == namespace]
 
 
 def remove_folders(socket: Path, namespace: str, cgroup_parent: str) -> None:

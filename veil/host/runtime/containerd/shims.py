@@ -37,7 +37,7 @@ def remove_remains(daemon_socket: Path, namespace: str, id: str, cgroup: str) ->
         return
     words = {f"-namespace\0{namespace}\0".encode(), f"-id\0{id}\0".encode(), f"-address\0{daemon_socket}\0".encode()}
     shims = []
-    for path in Path("/proc").glob("[0-9]*/cmdline"):
+    for path in presence.glob(Path("/proc"), "[0-9]*/cmdline"):
         with contextlib.suppress(OSError):
             command = path.read_bytes()
             if b"containerd-shim" in command and all(word in command for word in words):

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import locked, make_folder, replace_file, replacing, sync_folder
 from veil.errors import ImageUnavailable, InvalidInput
 from veil.host.runtime.images.config import config_of
@@ -41,7 +42,7 @@ class NamespaceImage(msgspec.Struct, frozen=True, tag="veil/namespace-image.1"):
 
 def namespaces_in(directory: Path) -> list[str]:
     """Returns the namespaces for which images were loaded into the node in ``directory``."""
-    return sorted(path.parent.name for path in directory.glob(f"{FOLDER}/*/images.json"))
+    return sorted(path.parent.name for path in presence.glob(directory, f"{FOLDER}/*/images.json"))
 
 
 class NamespaceImages:

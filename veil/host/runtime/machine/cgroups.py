@@ -65,7 +65,7 @@ def set_limits(cgroup: str, limits: CgroupLimits) -> None:
             if not (name in _MEMORY and 0 < limits.memory_bytes < _needed_bytes(directory, *_MEMORY[name])):
                 _write(directory / name, value)
         if _number(directory / "memory.swappiness"):  # v1: only new cgroups inherit it
-            for path in (directory / "memory.swappiness", *directory.glob("*/memory.swappiness")):
+            for path in (directory / "memory.swappiness", *presence.glob(directory, "*/memory.swappiness")):
                 _write(path, 0)
 
 

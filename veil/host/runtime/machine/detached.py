@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from veil.base import presence
 from veil.base.processes import libc, subprocesses
 from veil.errors import ContainerFailed
 
@@ -106,7 +107,7 @@ def read_record(record: Path) -> ProcessId | None:
 
 def children_of(parent: ProcessId) -> set[ProcessId]:
     """Returns the children that a process has now."""
-    lines = [_read(path) for path in Path("/proc").glob("[0-9]*/stat")]
+    lines = [_read(path) for path in presence.glob(Path("/proc"), "[0-9]*/stat")]
     child_lines = (line for line in lines if line.rpartition(") ")[2].split()[1:2] == [str(parent.pid)])
     return {child for line in child_lines if (child := parse_stat(line)) is not None}
 
@@ -118,7 +119,7 @@ def kill_session(leader: ProcessId) -> None:
     """
     if parse_stat(_read(Path(f"/proc/{leader.pid}/stat"))) not in (leader, None):
         return
-    for entry in Path("/proc").glob("[0-9]*"):
+    for entry in presence.glob(Path("/proc"), "[0-9]*"):
         with contextlib.suppress(ProcessLookupError):
             if os.getsid(int(entry.name)) == leader.pid:
                 os.kill(int(entry.name), signal.SIGKILL)

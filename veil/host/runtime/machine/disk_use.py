@@ -5,13 +5,18 @@ by exchanging a directory for a link. A tree that cannot be counted within the l
 limit allows.
 """
 
+import logging
 import os
 import stat
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 from veil.base import presence
 from veil.base.processes import subprocesses
+from veil.host.runtime.machine.mounts import mounts_below
+
+log = logging.getLogger(__name__)
 
 ENTRIES_MAX = 1 << 20
 """How many files and directories are counted at most: some seconds' work."""
@@ -65,8 +70,13 @@ def remove_tree(root: Path) -> None:
 
     ``shutil.rmtree`` keeps the whole path of each level, so a guest's 10,000 nested folders would cost the node gigabytes.
     """
-    if presence.exists(root):
-        subprocesses.run(["rm", "-rf", "--one-file-system", "--", str(root)], check=False, capture_output=True)
+    if not presence.exists(root):
+        return
+    try:
+        limits = ["--one-file-system"] if mounts_below(root.resolve()) else []  # for rm, a subvolume of btrfs is another one
+        subprocesses.run(["rm", "-rf", *limits, "--", str(root)], check=True, capture_output=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        log.warning("a folder is not wholly removed: %s", error)
 
 
 def _walk(root: Path) -> Iterator[os.stat_result | None]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import ContainerFailed
 
 INTERFACE = "eth0"
@@ -59,7 +60,7 @@ class Leases:
     def held_by(self, id: str) -> list[str]:
         """Returns the addresses that ``id`` has."""
         addresses = []
-        for path in self._directory.glob("*.*.*.*"):
+        for path in presence.glob(self._directory, "*.*.*.*"):
             with contextlib.suppress(FileNotFoundError):  # another's, which was given back meanwhile
                 if path.read_bytes().split()[:1] == [id.encode()]:
                     addresses.append(path.name)

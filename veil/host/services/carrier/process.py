@@ -163,7 +163,7 @@ def _outside(listen: str, remembered: Path) -> socket.socket:
 
 def _replace(directory: Path) -> None:
     """Ends the processes of other versions, which have listened until now."""
-    for record in directory.glob(RECORDS):
+    for record in presence.glob(directory, RECORDS):
         process = read_record(record)
         if process is not None and process.pid != os.getpid():
             process.send(signal.SIGTERM)

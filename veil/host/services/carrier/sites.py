@@ -18,6 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.base.processes.child import environment
 from veil.base.processes.log_files import trim
@@ -173,7 +174,7 @@ class Sites:
             record = self._beside / proxy.RECORD
             home = self._directory
             await spawn(command, record=record, env=environment(), cwd=home, stdout=output, stderr=output)
-        for old in self._directory.glob("*.pem"):
+        for old in presence.glob(self._directory, "*.pem"):
             if old.name not in wanted:
                 old.unlink()
 

@@ -72,7 +72,7 @@ class CeremonyFiles:
         """Returns the steps in order. Raises ConfigInvalid for a gap: the dealer would sign that step again."""
         numbered = (_read(self._attempt / f"step-{number}", StepRecord) for number in count())
         records = [record for record in takewhile(lambda record: record is not None, numbered) if record]
-        if len(records) != len(list(self._attempt.glob("step-*"))):
+        if len(records) != len(list(presence.glob(self._attempt, "step-*"))):
             raise damaged(self._attempt / f"step-{len(records)}")
         return records
 
@@ -95,7 +95,7 @@ class CeremonyFiles:
         replace_file(self._directory / "finished", digests)
 
     def evidence(self) -> dict[Path, CheatEvidence]:
-        paths = sorted((self._directory / "evidence").glob("[!.]*"))
+        paths = sorted(presence.glob(self._directory / "evidence", "[!.]*"))
         return {path: evidence for path in paths if (evidence := _read(path, CheatEvidence))}
 
     def save_evidence(self, name: str, evidence: CheatEvidence) -> Path:
@@ -104,14 +104,14 @@ class CeremonyFiles:
 
     def stops_of(self, dealer: PeerId, *, besides: Digest | None) -> list[Path]:
         """Returns the records of the attempts in which ``dealer`` has stopped, except the attempt named ``besides``."""
-        paths = sorted((self._directory / "stopped").glob(f"{peer_id_text(dealer)}.*"))
+        paths = sorted(presence.glob(self._directory / "stopped", f"{peer_id_text(dealer)}.*"))
         return [path for path in paths if besides is None or path != self._stop(dealer, besides)]
 
     def save_stops(self, attempt: Digest, dealers: Iterable[PeerId]) -> None:
         """Makes exactly ``dealers`` those that have stopped in an attempt. A kill meanwhile leaves more of them, never fewer."""
         folder = self._directory / "stopped"
         wanted = {self._stop(dealer, attempt) for dealer in dealers}
-        present = set(folder.glob(f"[!.]*.{attempt.hex()[:16]}"))
+        present = set(presence.glob(folder, f"[!.]*.{attempt.hex()[:16]}"))
         for path in sorted(wanted - present):
             replace_file(path, b"")
         for path in present - wanted:
@@ -133,7 +133,7 @@ class CeremonyFiles:
         if presence.exists(seeds):
             seeds.rename(self._attempt / "old-seeds")
             sync_folder(self._attempt)
-        for path in self._attempt.glob("*seeds*"):
+        for path in presence.glob(self._attempt, "*seeds*"):
             with path.open("r+b") as file:  # on a file system that writes in place, this leaves nothing to recover
                 file.write(bytes(path.stat().st_size))
                 file.flush()

@@ -8,6 +8,7 @@ import platform
 import sys
 from pathlib import Path
 
+from veil.base import presence
 from veil.errors import FheUnavailable
 from veil.secrecy.fhe.kernel import build, instruction_sets
 
@@ -34,7 +35,7 @@ def concrete_home() -> Path:
 def concrete_library() -> Path | None:
     """Returns the library: unpacked by Veil, or else a part of the whole package in this environment."""
     homes = (concrete_home(), *(Path(entry) for entry in sys.path if Path(entry).name == "site-packages"))
-    return next((path for home in homes for path in (home / CONCRETE_FOLDER).glob(f"{CONCRETE_LIBRARY}*.so")), None)
+    return next((path for home in homes for path in presence.glob(home / CONCRETE_FOLDER, f"{CONCRETE_LIBRARY}*.so")), None)
 
 
 def concrete_exists() -> bool:

@@ -34,7 +34,7 @@ OPTIONS = (
 def folder(machine: str = "") -> Path:
     """Returns where this release's kernel is once it is compiled for an architecture, by default this machine's."""
     hasher = hashlib.sha256(repr((OPTIONS, instruction_sets.of_architecture(machine))).encode())
-    for source in sorted(SOURCES.glob("*.[ch]")):
+    for source in sorted(presence.glob(SOURCES, "*.[ch]")):
         hasher.update(source.read_bytes())
     return Path(sys.prefix, "libexec", "veil", f"kernel-{hasher.hexdigest()[:12]}")
 
@@ -64,7 +64,7 @@ def compile_to(command: Sequence[str], instructions: InstructionSet, target: Pat
         "-shared",
         "-o",
         str(draft),
-        *map(str, sorted(SOURCES.glob("*.c"))),
+        *map(str, sorted(presence.glob(SOURCES, "*.c"))),
     ]
     process = subprocesses.run([*command, *arguments], env=environment("TMPDIR"), capture_output=True, text=True, check=False)
     if process.returncode:
@@ -85,6 +85,6 @@ def install(command: Sequence[str]) -> None:
     sets = instruction_sets.of_architecture()
     with ThreadPoolExecutor() as compilers:
         list(compilers.map(functools.partial(compile_to, command), sets, map(library_path, sets)))
-    for other in folder().parent.glob("kernel-*"):
+    for other in presence.glob(folder().parent, "kernel-*"):
         if other != folder():
             shutil.rmtree(other)

@@ -6,6 +6,7 @@ from typing import Literal
 
 import msgspec
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.identity import Identity, seal
 from veil.base.types import NamespaceId, Secret
@@ -40,7 +41,7 @@ class KeyFiles:
         self._folder = directory and directory / FOLDER
         self._identity = identity
         self.kept: dict[tuple[NamespaceId, bytes], KeptKey] = {}
-        for path in self._folder.glob("*.key") if self._folder else ():
+        for path in presence.glob(self._folder, "*.key") if self._folder else ():
             try:
                 kept = msgspec.json.decode(identity.open(path.read_bytes()), type=KeptKey)
             except OSError, Untrusted, msgspec.DecodeError:

@@ -8,6 +8,7 @@ import logging
 from pathlib import Path
 from typing import NamedTuple
 
+from veil.base import presence
 from veil.base.durable import replace_file
 from veil.base.types import ClusterId, NamespaceId, ObjectId, PeerId, namespace_of
 from veil.errors import Untrusted
@@ -41,7 +42,7 @@ class RestrictionBook:
         self._entries: dict[NamespaceId, _Entry] = {}
         self._unsaved: set[NamespaceId] = set()
         self._arrived: set[ObjectId] = set()
-        for path in folder.glob("*.signed"):
+        for path in presence.glob(folder, "*.signed"):
             if (entry := _opened(path.read_bytes(), projection.cluster)) is not None:
                 self._entries[entry.restriction.namespace] = entry
         projection.subscribe_objects(self._note_object)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from veil.base import presence
 from veil.base.processes import subprocesses
 from veil.host.runtime.machine.programs import search_path
 
@@ -39,7 +40,7 @@ def unload_unused_profile(loaded: Path = LOADED, processes: Path = Path("/proc")
     """Unloads Veil's profile unless it confines a process, and warns if that fails. Blocks."""
     if apparmor_profile(loaded) != OWN:
         return
-    for label in (*processes.glob("[0-9]*/attr/current"), *processes.glob("[0-9]*/attr/apparmor/current")):
+    for label in (*presence.glob(processes, "[0-9]*/attr/current"), *presence.glob(processes, "[0-9]*/attr/apparmor/current")):
         with suppress(OSError):  # it has ended
             if OWN in label.read_text():
                 return

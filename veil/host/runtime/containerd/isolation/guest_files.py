@@ -145,7 +145,7 @@ def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
     for name in _SYS_COPIED:
         _copy(SYS / name, tree)
     write(cpus / "online", cpu_list(count))
-    for path in SYS.glob("devices/system/cpu/cpu[0-9]*"):
+    for path in presence.glob(SYS, "devices/system/cpu/cpu[0-9]*"):
         make_directory(cpus / path.name)
     for number in range(count):
         _make_core(cpus / f"cpu{number}", number, count)
@@ -158,7 +158,7 @@ def make_sys(tree: Path, count: int, kept: Iterable[str]) -> None:
     write(tree / NODE_MEMINFO_PLACE.removeprefix("/sys/"), "")  # each container's own file covers it
     for name in ("block", "dev/block", "bus/pci/devices"):
         make_directory(tree / name)
-    for link in filter(presence.is_symlink, SYS.glob("fs/cgroup/*")):
+    for link in filter(presence.is_symlink, presence.glob(SYS, "fs/cgroup/*")):
         _link(tree / link.relative_to(SYS), os.readlink(link))
     for place in kept:
         point = tree / place.removeprefix("/sys/")
@@ -177,7 +177,7 @@ def _make_core(core: Path, number: int, count: int) -> None:
     siblings = {"core_cpus": alone, "thread_siblings": alone, "core_siblings": together, "package_cpus": together}
     for name, cpus in siblings.items():
         files[f"topology/{name}"], files[f"topology/{name}_list"] = cpus
-    for cache in SYS.glob("devices/system/cpu/cpu0/cache/index*"):
+    for cache in presence.glob(SYS, "devices/system/cpu/cpu0/cache/index*"):
         own = f"cache/{cache.name}"
         files |= {f"{own}/{name}": text for name in _CACHE if (text := _read(cache / name))}
         sharing = alone if files.get(f"{own}/level") in ("1\n", "2\n") else together
@@ -192,9 +192,9 @@ def add_gpus(tree: Path) -> None:
     The rest of the bus stays hidden, because it has the disks' counters.
     """
     for pattern in _SYS_OF_GPUS:
-        for path in SYS.glob(pattern):
+        for path in presence.glob(SYS, pattern):
             _copy(path, tree)
-    devices = {link.resolve(): link for link in SYS.glob("bus/pci/devices/*")}
+    devices = {link.resolve(): link for link in presence.glob(SYS, "bus/pci/devices/*")}
     cards = [device for device in devices if _read(device / "vendor").strip() == _NVIDIA]
     for device, link in devices.items():
         if any(card.is_relative_to(device) for card in cards):
@@ -202,7 +202,7 @@ def add_gpus(tree: Path) -> None:
                 _copy(device / name, tree)
             write(tree / device.relative_to(SYS) / "numa_node", "0\n")
             _link(tree / link.relative_to(SYS), os.readlink(link))
-    for link in SYS.glob("class/pci_bus/*"):
+    for link in presence.glob(SYS, "class/pci_bus/*"):
         if any(card.parent == link.resolve().parents[1] for card in cards):
             make_directory(tree / link.resolve().relative_to(SYS))
             _link(tree / link.relative_to(SYS), os.readlink(link))

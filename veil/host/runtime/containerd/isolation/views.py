@@ -232,7 +232,7 @@ class Views:
 
     def renew(self) -> None:
         """Rewrites the files of all running containers, except those that have stayed idle and have kept their limits."""
-        directories = {directory.name: directory for home in self._homes for directory in home.glob("*")}
+        directories = {directory.name: directory for home in self._homes for directory in presence.glob(home, "*")}
         self._loads = {id: load for id, load in self._loads.copy().items() if id in directories}
         for id, directory in directories.items():
             self._renew(id, directory)
@@ -292,9 +292,9 @@ def view_warnings(socket: Path, namespace: str) -> list[str]:
     warnings = []
     if reason := why_unanswered():
         warnings.append(f"{GUESTS_READ}: {reason}")
-    elif untrapped := list(_home_of(socket, namespace).glob(f"{CONTAINERS}/*/{_UNTRAPPED}")):
+    elif untrapped := list(presence.glob(_home_of(socket, namespace), f"{CONTAINERS}/*/{_UNTRAPPED}")):
         warnings.append(f"{GUESTS_READ} if they started while the trap failed; drain the node once ({len(untrapped)} left)")
-    old = {file.parent for file in _home_of(socket, namespace).glob(f"{CONTAINERS}/*/{CALLS}+*")}
+    old = {file.parent for file in presence.glob(_home_of(socket, namespace), f"{CONTAINERS}/*/{CALLS}+*")}
     if old:
         warnings.append(f"{GUESTS_READ} if 0.9.0 started them; restart the containers that it started ({len(old)} left)")
     return warnings
