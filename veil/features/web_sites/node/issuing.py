@@ -7,6 +7,7 @@ the account's key, so nothing has to be brought there first. Source: RFC 8555, 8
 
 import asyncio
 import base64
+import os
 import sys
 from functools import partial
 from typing import Any
@@ -78,11 +79,11 @@ def _new_account() -> Issued:
     return Issued(account=key.json_dumps(), thumbprint=base64.urlsafe_b64encode(key.thumbprint()).decode().rstrip("="))
 
 
-def _trust(adapter: Any, authorities: str) -> None:
+def _trust(adapter: Any) -> None:
     """Gives an adapter of requests Veil's TLS context, also for the ways through a proxy."""
-    context = trusting(cafile=authorities or None)
+    context = trusting(cafile=os.environ.get("REQUESTS_CA_BUNDLE") or None)
     adapter.poolmanager.connection_pool_kw["ssl_context"] = context
-    adapter.proxy_manager_for = partial(adapter.proxy_manager_for, ssl_context=context)
+    adapter.proxy_manager_for = partial(adapter.proxy_manager_for, ssl_context=context, proxy_ssl_context=context)
 
 
 def _request_certificate(order: Order) -> Issued:
@@ -95,7 +96,7 @@ def _request_certificate(order: Order) -> Issued:
 
     account = JWK.json_loads(order.account)
     net = client.ClientNetwork(account, alg=ES256, user_agent=AGENT)
-    _trust(net.session.get_adapter("https://"), order.authorities)
+    _trust(net.session.get_adapter("https://"))
     server = client.ClientV2(client.ClientV2.get_directory(order.directory, net), net)
     try:
         server.new_account(messages.NewRegistration.from_data(terms_of_service_agreed=True))

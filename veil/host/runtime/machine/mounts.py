@@ -2,12 +2,15 @@
 
 import logging
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 
 from veil.base.processes import libc
 
 log = logging.getLogger(__name__)
+
+_MOUNTINFO = Path("/proc/self/mountinfo")
 
 _MNT_DETACH = 2
 _MS_RDONLY = 1
@@ -25,11 +28,12 @@ def mounts() -> list[tuple[Path, str]]:
 
 
 def _listed() -> list[tuple[str, str]]:
+    """Reads bytes: a tenant names some mounted folders, and the kernel escapes only space, tab, line feed and backslash."""
     entries = []
-    for line in Path("/proc/self/mountinfo").read_text().splitlines():
-        head, _, tail = line.partition(" - ")
-        point = head.split()[4].encode().decode("unicode_escape").encode("latin-1").decode(errors="surrogateescape")
-        entries.append((point, tail.split()[0]))
+    for line in filter(None, _MOUNTINFO.read_bytes().split(b"\n")):
+        head, _, tail = line.partition(b" - ")
+        point = re.sub(rb"\\([0-7]{3})", lambda octal: bytes([int(octal[1], 8)]), head.split(b" ")[4])
+        entries.append((os.fsdecode(point), os.fsdecode(tail.split(b" ")[0])))
     return entries
 
 
