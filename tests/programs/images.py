@@ -1,6 +1,5 @@
 """Builds images out of this machine's programs, so that no test needs a registry."""
 
-import subprocess
 import tarfile
 import tempfile
 from collections.abc import Container, Iterable, Iterator, Mapping
@@ -9,6 +8,7 @@ from gzip import compress
 from io import BytesIO
 from pathlib import Path
 
+from tests.e2e.cluster.debian_image import libraries_of
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.pythons import RELEASED_PYTHON, released_python
 from veil.host.runtime.images.busybox import PackedLayer, busybox_layer, write_image
@@ -25,8 +25,7 @@ def layer_with(
 ) -> PackedLayer:
     """Returns a layer with busybox, with ``files`` (or directories) by their paths in it, and with their libraries."""
     linked = [one for file in files.values() for one in (file.rglob("*.so") if file.is_dir() else [file])]
-    listed = subprocess.run(["ldd", *linked], capture_output=True, text=True, check=False).stdout.split()
-    libraries = {word: Path(word) for word in listed if word.startswith(("/lib", "/usr/lib")) and not word.endswith(":")}
+    libraries = {name: Path(name) for name in libraries_of(*linked)}
     layer = BytesIO()
     with tarfile.open(fileobj=layer, mode="w") as out, tarfile.open(fileobj=BytesIO(busybox_layer().gzipped)) as base:
         for entry in base:

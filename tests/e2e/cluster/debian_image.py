@@ -1,5 +1,6 @@
 """An image with Python and redis out of Debian's packages, for manifests that name those of a registry."""
 
+import platform
 import subprocess
 from pathlib import Path
 
@@ -22,15 +23,17 @@ print(*sorted({line.split()[-1] for line in open("/proc/self/maps") if ".so" in 
 def build(path: Path) -> None:
     """Write the image to ``path``. It begins with redis where nobody says anything else."""
     files = {str(PYTHON): PYTHON, "/bin/redis-server": REDIS}
-    needed = [*_said(str(PYTHON), "-I", "-S", "-c", _LOADED), *_libraries(PYTHON), *_libraries(REDIS)]
+    needed = [*_said(str(PYTHON), "-I", "-S", "-c", _LOADED), *libraries_of(PYTHON, REDIS)]
     files |= {file: Path(file) for file in needed}
     config = {"Entrypoint": ["/bin/redis-server", "--protected-mode", "no", "--save", ""], "Env": ["PATH=/bin:/usr/bin"]}
     write_image(path, busybox_layer({name: file.read_bytes() for name, file in files.items()}), config)
 
 
-def _libraries(program: Path) -> list[str]:
-    """Where the program looks for them."""
-    return [word for line in _said("ldd", str(program)) for word in line.split() if word.startswith("/")]
+def libraries_of(*programs: Path) -> list[str]:
+    """Returns Debian's own libraries. This machine's loader may prefer others, in folders that an image's does not search."""
+    debian = f"LD_LIBRARY_PATH=/lib/{platform.machine()}-linux-gnu"
+    listed = subprocess.run(["env", debian, "ldd", *programs], capture_output=True, text=True, check=False).stdout.split()
+    return [word for word in listed if word.startswith(("/lib", "/usr/lib")) and not word.endswith(":")]
 
 
 def _said(*command: str) -> list[str]:
