@@ -1,9 +1,12 @@
 """Veil as others get it: a wheel of this checkout, installed. What it depends on is shared with the checkout's environment."""
 
+import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from tests.pythons import python_of
+from veil.secrecy.fhe.evaluation.installed import concrete_home
 
 ROOT = Path(__file__).parents[2]
 
@@ -21,4 +24,6 @@ def install(directory: Path, source: Path = ROOT) -> Path:
     subprocess.run([*pip, "--python", python, "install", "--no-deps", "--no-index", str(wheel)], check=True)
     (packages,) = environment.glob("lib/python*/site-packages")
     (packages / "dependencies.pth").write_text(f"{Path(base).parents[1] / packages.relative_to(environment)}\n")
+    if source == ROOT:  # the machines cannot fetch it. A release finds it among its libraries
+        shutil.copytree(concrete_home(), environment / concrete_home().relative_to(sys.prefix))
     return environment / "bin"
