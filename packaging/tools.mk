@@ -4,6 +4,7 @@ CONDA_helm := kubernetes-helm=4.2.0
 CONDA_kubernetes := kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4
 CONDA_kustomize := kustomize=5.8.1
 CONDA_minio := minio-server=2025.01.20.14.49.07
+CONDA_openjdk := openjdk=21
 CONDA_opentofu := opentofu=1.9.1 terraform-provider-kubernetes=3.0.1
 CONDA_restic := restic=0.18.1
 CONDA_sops := go-sops=3.13.1
@@ -62,7 +63,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes .setup/opentofu .setup/torch $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes .setup/openjdk .setup/opentofu .setup/torch $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }

@@ -84,7 +84,7 @@ test-conformance: setup $(PAIR) .setup/conformance ## Kubernetes' 91 [sig-node] 
 test-conformance-api: setup .setup/conformance ## Kubernetes' conformance tests of workloads and their volumes against Veil's own API (20 minutes; Go builds them first; FOCUS= some; root)
 	@unshare --net sh -c 'ip link set lo up && exec "$$@"' sh $(BIN)/python -m bench.conformance.api --focus "$${FOCUS:-}"
 
-PROGRAMS := $(patsubst tests/%.txt,.setup/%,$(wildcard tests/programs/*.txt)) .setup/programs/snakemake/wheels .setup/nextflow
+PROGRAMS := $(patsubst tests/%.txt,.setup/%,$(wildcard tests/programs/*.txt)) .setup/programs/snakemake/wheels .setup/nextflow .setup/openjdk
 test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio ## Nextflow, Snakemake, Airflow, stern and Dask drive a cluster (ten minutes; Java, Maven; root)
 	@$(PYTEST) tests/programs
 

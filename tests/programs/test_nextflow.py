@@ -14,7 +14,11 @@ pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_withou
 PAGE = ROOT / "docs/how-to/run-a-pipeline.md"
 OPENED = ("java.lang", "java.io", "java.nio", "java.net", "java.util", "java.nio.file.spi", "sun.nio.fs", "sun.nio.ch")
 OPENED_FOR_HTTP = ("sun.net.www.protocol.http", "sun.net.www.protocol.https")
-JAVA = ("java", *(f"--add-opens=java.base/{one}=ALL-UNNAMED" for one in OPENED + OPENED_FOR_HTTP), "-XX:TieredStopAtLevel=1")
+JAVA = (
+    str(ROOT / ".setup/openjdk/bin/java"),
+    *(f"--add-opens=java.base/{one}=ALL-UNNAMED" for one in OPENED + OPENED_FOR_HTTP),
+    "-XX:TieredStopAtLevel=1",
+)
 """The script `nextflow` starts Java like this. It would download the libraries from its makers' site."""
 
 
