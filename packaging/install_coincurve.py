@@ -59,7 +59,8 @@ def main() -> None:
         wanted = ["--python-version=3.13", "--only-binary=:all:", *platforms, "--no-deps", "--require-hashes", "-r", str(pin)]
         _pip("download", "--dest", scratch, *wanted)
         (wheel,) = Path(scratch).glob("*.whl")
-        _pip("install", "--no-deps", "--no-index", *platforms, *options, str(for_stable_abi(wheel)))
+        retagged = str(for_stable_abi(wheel))  # pip would record its path, were it not asked for by name
+        _pip("install", "--no-deps", "--no-index", "--find-links", retagged, *platforms, *options, PIN.split()[0])
 
 
 if __name__ == "__main__":

@@ -21,12 +21,10 @@ _UNUSED_MODULES = ("config-*", "curses", "ensurepip", "idlelib", "test", "tkinte
 _UNUSED_EXTENSIONS = ("_curses", "_test", "_tkinter", "readline")
 _BUNDLED_LICENCES = {
     "libConcretelangRuntime": "BSD-3-Clause-Clear",
-    "libgfortran": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libhpx": "BSL-1.0",
     "libhwloc": "BSD-3-Clause",
     "libomp": "Apache-2.0 WITH LLVM-exception",
     "libpciaccess": "MIT",
-    "libquadmath": "LGPL-2.1-or-later",
     "libscipy_openblas64_": "BSD-3-Clause",
     "libtinfo": "X11",
     "libzstd": "BSD-3-Clause",

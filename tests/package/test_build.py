@@ -12,6 +12,7 @@ import pytest
 
 from install_coincurve import PIN
 from tests.package.systems import CHECKOUT, DEB, TAR
+from veil.secrecy.fhe.evaluation.installed import CONCRETE_PACKAGE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(2 * 3600)]
 
@@ -40,13 +41,14 @@ def test_the_package_is_small_and_its_bill_names_the_tested_versions(tree: Path)
     assert max(DEB.stat().st_size, TAR.stat().st_size) <= SIZE_MAX_BYTES
     urls = {component["purl"] for component in json.loads((tree / "share/doc/veil/bom.cdx.json").read_text())["components"]}
     libraries = {url for url in urls if url.startswith("pkg:pypi/")}
-    pins = re.findall(r"^(\S+)==(\S+)", (CHECKOUT / "requirements.txt").read_text() + PIN, re.MULTILINE)
+    pinned = (CHECKOUT / "requirements.txt").read_text() + PIN + CONCRETE_PACKAGE.read_text()
+    pins = re.findall(r"^(\S+)==(\S+)", pinned, re.MULTILINE)
     assert libraries <= {f"pkg:pypi/{name}@{version}" for name, version in pins}
     assert len(libraries) == len(list(tree.glob("lib/*/site-packages/*.dist-info"))), "Concrete's place there has Veil"
     for name in ("conda/python", "conda/cosign", "pypi/concrete-python", "golang/github.com/ethereum/go-ethereum", "npm/preact"):
         assert any(url.startswith(f"pkg:{name}@") for url in urls)
         assert list(tree.glob(f"share/doc/veil/licences/{name}@*/*"))
-    for name in ("golang/filippo.io/age", "golang/github.com/sigstore/rekor", "generic/libhpx", "generic/libquadmath"):
+    for name in ("golang/filippo.io/age", "golang/github.com/sigstore/rekor", "generic/libhpx", "generic/libscipy_openblas64_"):
         assert any(url.startswith(f"pkg:{name}@") for url in urls), "it is inside a program or a wheel"
 
 
