@@ -59,8 +59,10 @@ def main() -> None:
         wanted = ["--python-version=3.13", "--only-binary=:all:", *platforms, "--no-deps", "--require-hashes", "-r", str(pin)]
         _pip("download", "--dest", scratch, *wanted)
         (wheel,) = Path(scratch).glob("*.whl")
-        retagged = str(for_stable_abi(wheel))  # pip would record its path, were it not asked for by name
-        _pip("install", "--no-deps", "--no-index", "--find-links", retagged, *platforms, *options, PIN.split()[0])
+        retagged = for_stable_abi(wheel)  # pip would record its path, were it not asked for by name
+        pin.write_text(f"{PIN.split()[0]} --hash=sha256:{hashlib.sha256(retagged.read_bytes()).hexdigest()}")
+        source = ["--no-index", "--find-links", str(retagged), "--require-hashes", "-r", str(pin)]
+        _pip("install", "--no-deps", *source, *platforms, *options)
 
 
 if __name__ == "__main__":

@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import Literal
 
 
-def trusting(*, cafile: Path | str | None = None, cadata: str | None = None) -> ssl.SSLContext:
+def trusting(*, cafile: Path | str | None = None, capath: str | None = None, cadata: str | None = None) -> ssl.SSLContext:
     """Returns a context for these authorities, or without any for the system's. Raises ssl.SSLError, ValueError, OSError.
 
     Python's default also asks for extensions that many private authorities lack, and that neither kubectl nor curl asks for.
     """
-    context = ssl.create_default_context(cafile=cafile, cadata=cadata)  # noqa: TID251 - the one place
+    context = ssl.create_default_context(cafile=cafile, capath=capath, cadata=cadata)  # noqa: TID251 - the one place
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
 

@@ -81,7 +81,8 @@ def _new_account() -> Issued:
 
 def _trust(adapter: Any) -> None:
     """Gives an adapter of requests Veil's TLS context, also for the ways through a proxy."""
-    context = trusting(cafile=os.environ.get("REQUESTS_CA_BUNDLE") or None)
+    bundle = os.environ.get("REQUESTS_CA_BUNDLE") or None
+    context = trusting(capath=bundle) if bundle and os.path.isdir(bundle) else trusting(cafile=bundle)
     adapter.poolmanager.connection_pool_kw["ssl_context"] = context
     adapter.proxy_manager_for = partial(adapter.proxy_manager_for, ssl_context=context, proxy_ssl_context=context)
 
