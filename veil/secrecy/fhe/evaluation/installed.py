@@ -33,9 +33,7 @@ def concrete_home() -> Path:
 
 
 def concrete_library() -> Path | None:
-    """Returns the library: unpacked by Veil, or else a part of the whole package in this environment."""
-    homes = (concrete_home(), *(Path(entry) for entry in sys.path if Path(entry).name == "site-packages"))
-    return next((path for home in homes for path in presence.glob(home / CONCRETE_FOLDER, f"{CONCRETE_LIBRARY}*.so")), None)
+    return next(presence.glob(concrete_home() / CONCRETE_FOLDER, f"{CONCRETE_LIBRARY}*.so"), None)
 
 
 def concrete_exists() -> bool:
