@@ -2,11 +2,11 @@
 
 import http.client
 import json
-import ssl
 from typing import NamedTuple
 from urllib.parse import urlencode
 
 from bench.kubernetes.cluster import Kubernetes
+from veil.base.outbound.trust import trusting
 from veil.base.types import Obj
 
 CORE = "/api/v1/namespaces/default"
@@ -22,7 +22,7 @@ class RealApi:
     """Acts as the administrator. The calling thread has to be on the cluster's network."""
 
     def __init__(self, cluster: Kubernetes) -> None:
-        context = ssl.create_default_context(cafile=cluster.directory / "ca.crt")
+        context = trusting(cafile=cluster.directory / "ca.crt")
         context.load_cert_chain(cluster.directory / "admin.crt", cluster.directory / "admin.key")
         self._connection = http.client.HTTPSConnection(cluster.control.wire.address, 6443, context=context, timeout=120)
 

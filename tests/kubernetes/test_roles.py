@@ -1,6 +1,5 @@
 """Veil and the real API server get the same random roles, and have to agree on what each user may do and may grant."""
 
-import ssl
 from collections import Counter
 from collections.abc import AsyncIterator
 from random import Random
@@ -12,6 +11,7 @@ from tests.doubles.api import FakeNode
 from tests.doubles.roles import Asker, a_binding, a_role, a_rule, asking, path_of
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.seeds import SEED
+from veil.base.outbound.trust import trusting
 from veil.base.types import Obj
 from veil.client.kinds import RBAC_GROUP
 
@@ -29,7 +29,7 @@ QUESTIONS, GRANTS = 150, 30
 
 @pytest.fixture
 async def both(given: GivenNamespace, served: FakeNode) -> AsyncIterator[tuple[Asker, Asker]]:
-    files, context = given.cluster.directory, ssl.create_default_context(cadata=given.config.ca_pem)
+    files, context = given.cluster.directory, trusting(cadata=given.config.ca_pem)
     context.load_cert_chain(files / "admin.crt", files / "admin.key")
     served.store.put({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": given.config.namespace}, "spec": {}})
     connector = aiohttp.TCPConnector(ssl=context)

@@ -19,6 +19,7 @@ import pytest
 from bench.mesh.wires import Wire
 from bench.virtual_node.clusters import STAY, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
+from veil.base.outbound.trust import trusting
 from veil.base.types import Obj
 from veil.client.kinds import CORE_SECRETS, CORE_SERVICES, PODS, WORKLOADS
 from veil.features.virtual_node.kinds import remote_name
@@ -77,7 +78,7 @@ class Place:
         return until(f"{self.name} reaches {address}:{port}", lambda: self.ask(address, port))
 
     def api(self, address: str, method: str, path: str, body: Obj | None = None) -> http.client.HTTPResponse:
-        context = ssl.create_default_context(cafile=self.account / "ca.crt")
+        context = trusting(cafile=self.account / "ca.crt")
         connection = self._stack.enter_context(closing(http.client.HTTPSConnection(address, context=context, timeout=WAIT_S)))
         headers = {"Authorization": f"Bearer {(self.account / 'token').read_text()}", "Content-Type": "application/json"}
         with self.wire.inside():

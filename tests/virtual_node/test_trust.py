@@ -3,7 +3,6 @@
 import http.client
 import json
 import re
-import ssl
 import urllib.request
 from contextlib import closing
 
@@ -12,6 +11,7 @@ import pytest
 from bench.virtual_node.clusters import NODE, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, with_main
+from veil.base.outbound.trust import trusting
 from veil.base.types import ALIAS, Obj
 from veil.client.kinds import CORE_NODES, WORKLOADS
 from veil.errors import NodeUnavailable
@@ -41,7 +41,7 @@ def test_the_chain_has_only_an_alias_and_the_node_a_budget(clusters: ClusterPair
 
 def test_the_kubelets_port_asks_who_may(clusters: ClusterPair, namespace: str) -> None:
     address = clusters.kubectl("get", "node", NODE, "--output=jsonpath={.status.addresses[0].address}")
-    context = ssl.create_default_context(cafile=clusters.facts.kubernetes / "ca.crt")
+    context = trusting(cafile=clusters.facts.kubernetes / "ca.crt")
     clusters.kubectl("create", "clusterrole", namespace, "--verb=get", "--resource=nodes/proxy")
     clusters.kubectl(
         "create", "clusterrolebinding", namespace, f"--clusterrole={namespace}", f"--serviceaccount={namespace}:default"
