@@ -1,5 +1,6 @@
 """Adds the renewal of the keys to the node."""
 
+import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -16,12 +17,14 @@ from veil.node.parts.core_parts import CoreParts
 from veil.node.peers.member import LocalMember
 from veil.node.ports.capability import Capability
 from veil.node.renewal.ports import OwnKeys
-from veil.node.renewal.renewer import SYNC_S, KeyRenewer
+from veil.node.renewal.renewer import HURRY_S, SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
 from veil.node.renewal.writes import RegistryWrites
 from veil.secrecy.ceremony.unattended.lines import DealerOrder, DealerOutcome
 from veil.secrecy.ceremony.unattended.process import deal_in_child
 from veil.secrecy.fhe.evaluation import installed
+
+LOOP = "renewal of the keys"
 
 
 class RenewalCapability(Capability):
@@ -30,6 +33,8 @@ class RenewalCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         local = node.local
         projection = node.state.projection
+        self._wake = partial(node.forward.wake, LOOP)
+        self._timer: asyncio.TimerHandle | None = None
         self._renewer = KeyRenewer(
             LocalMember(local.identity, projection.cluster, node.state.mesh, projection, local.clock),
             local.settings.directory,
@@ -39,7 +44,14 @@ class RenewalCapability(Capability):
         )
 
     def loops(self) -> list[Periodic]:
-        return [Periodic("renewal of the keys", self._renewer.sync, SYNC_S, needs_chain=True)]
+        return [Periodic(LOOP, self._sync, SYNC_S, needs_chain=True, woken_by_mesh=True)]
+
+    async def _sync(self) -> None:
+        await self._renewer.sync()
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._renewer.is_hurried:
+            self._timer = asyncio.get_running_loop().call_later(HURRY_S, self._wake)
 
     def protocols(self) -> Mapping[str, CheckedHandler]:
         return {KEY_RENEWAL: self._renewer.serve}
@@ -65,7 +77,9 @@ class _ThisMachine:
         blocks = LaterBlocks(
             chain.endpoints, level, send_empty=partial(chain.sender.send, chain.operator, b""), note=note, wake=wake
         )
-        return await deal_in_child(order, blocks, note)
+        outcome = await deal_in_child(order, blocks, note)
+        self.node.forward.wake(LOOP)
+        return outcome
 
 
 def _own_keys(node: CoreParts) -> OwnKeys | None:

@@ -36,6 +36,10 @@ SYNC_S = 2.0
 IDLE_S = 20.0
 """How often an idle node checks. While a renewal advances or the first keys are missing, it checks every SYNC_S."""
 
+HURRY_S = 0.2
+HURRY_FOR_S = 3.0
+"""Founders wait for the first keys. So for HURRY_FOR_S after each step towards them, the node checks every HURRY_S."""
+
 PATIENCE_S = 120.0
 """A wait for the same thing turns the condition False after this long. Shorter ones are part of every renewal."""
 
@@ -77,6 +81,15 @@ class KeyRenewer:
             else self._last_verdict
         )
 
+    @property
+    def is_hurried(self) -> bool:
+        """True if the next pass is due after HURRY_S."""
+        return self._is_founding and self._member.clock.monotonic_s() - self._verdict_since_s < HURRY_FOR_S
+
+    @property
+    def _is_founding(self) -> bool:
+        return bool(self._seats) and self._member.projection.active_epoch() is None
+
     async def _answer(self, request: AdmittedRequest[bytes]) -> bytes:
         """Answers with what the last pass found, so that a question causes no work."""
         return encode(RenewalStatus(state="stopped") if self._last_verdict.reason == "RenewalStopped" else self._status)
@@ -89,7 +102,7 @@ class KeyRenewer:
             self._consent = self._consents.standing()
             seats = self._seats
             self._seats = seats_in(self._member.projection) if self._seat.follows_members else ()
-            is_founding = bool(self._seats) and self._member.projection.active_epoch() is None
+            is_founding = self._is_founding
             if (consent, seats) == (self._consent, self._seats) and now_s < self._next_s and not is_founding:
                 return
             begun = self._seat.ledger.begun

@@ -11,7 +11,7 @@ from veil.model.wire.codec import digest, encode
 from veil.model.wire.dealers import TwinKeyEpoch
 from veil.model.wire.nodes import KeyEpoch
 from veil.model.wire.peers.consents import OperatorConsent
-from veil.node.renewal.renewer import IDLE_S, PATIENCE_S, SYNC_S
+from veil.node.renewal.renewer import HURRY_FOR_S, IDLE_S, PATIENCE_S, SYNC_S
 
 pytestmark = pytest.mark.looptime
 
@@ -40,6 +40,22 @@ async def test_the_first_keys_come_as_soon_as_the_last_founder(founded: FoundedC
     await founded.join("f", "b")
     await founded.run(SYNC_S, step_s=SYNC_S)
     assert {node.consents.accepted()[Epoch(1)].digest for node in founded.dealers} == {digest(epoch)}
+
+
+@pytest.mark.long(in_ci=True)
+async def test_a_node_hurries_only_just_after_a_step_towards_the_first_keys(founded: FoundedCluster) -> None:
+    a, _ = await founded.admit("ab")
+    await a.renewer.sync()
+    assert a.renewer.is_hurried
+    await founded.run(HURRY_FOR_S + 1, step_s=1)
+    assert not a.renewer.is_hurried, "the last founder may take days"
+    await founded.admit("c")
+    await a.renewer.sync()
+    assert a.renewer.is_hurried
+    await founded.renewed()
+    await founded.admit("d")
+    await a.renewer.sync()
+    assert not a.renewer.is_hurried
 
 
 @pytest.mark.long
