@@ -453,12 +453,16 @@ class Projection:
         rows = self._tables.scan(RIGHTS, "namespace = ? AND owner = ? AND rights != 0", namespace, owner)
         return {row[2]: rights for row in rows if (rights := self.rights(namespace, owner, row[2]))}
 
-    def roles(self) -> dict[bytes, list[Address]]:
+    def roles(self) -> Mapping[bytes, list[Address]]:
         """Returns the holders of each registry role (32 bytes) that has any."""
-        holders: dict[bytes, list[Address]] = {}
-        for role, account, _ in self._tables.scan(ROLES, "held"):
-            holders.setdefault(role, []).append(account)
-        return holders
+
+        def read() -> dict[bytes, list[Address]]:
+            holders: dict[bytes, list[Address]] = {}
+            for role, account, _ in self._tables.scan(ROLES, "held"):
+                holders.setdefault(role, []).append(account)
+            return holders
+
+        return self._once(ROLES.name, "held", read)
 
     def vacant_roles(self) -> Mapping[bytes, list[Address]]:
         """Returns the former holders of each role that has lost all of them."""

@@ -42,7 +42,7 @@ class Binding:
     endorsements: bytes = b""
     """The encoded Endorsements of the leaf; empty for none."""
 
-    @property
+    @cached_property
     def key(self) -> ReplicaKey:
         return ReplicaKey(self.object_id, self.generation, self.replica)
 
