@@ -5,14 +5,18 @@ import sys
 from dataclasses import replace
 from typing import Any
 
+import psutil
 import pytest
 
 from tests.doubles.disk_key import write_peer_key
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.unit.node.instances.journaled import binding_of
 from veil.base.processes.child import environment
+from veil.base.types import LogOptions
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.host.runtime.machine.mounts import mounts_below
+from veil.host.runtime.ports import ContainerSpec
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Resources
 from veil.node.lock import only_node
@@ -85,3 +89,54 @@ async def test_a_shutdown_runs_the_hook_and_stops_sidecars_last_and_all_come_bac
         lambda pids: len(list(machine.directory.glob("claims/*/*/*.up"))) == 2 and machine.agent.statuses()[one.key].ready
     )
     assert machine.agent.statuses()[one.key].restarts == 0
+
+
+def held_of_the_machine(machine: Machine, instance: str) -> list[str]:
+    """Returns the shims and mounts of an Instance. Its network is a mount too."""
+    commands = (" ".join(process.info["cmdline"] or ()) for process in psutil.process_iter(["cmdline"]))
+    shims = [command for command in commands if instance in command and str(machine.private.socket) in command]
+    points = (*mounts_below(machine.directory), *mounts_below(machine.private.socket.parent))
+    return [*shims, *(str(point) for point in points if instance in str(point))]
+
+
+async def test_a_finished_pod_holds_only_files_and_keeps_its_ends_without_the_journal(machine: Machine) -> None:
+    wait = "until [ -e /data/go ]; do sleep 0.05; done; "
+    side = shell("side", wait + "echo done; exit 3", ports=[{"containerPort": 80}])
+    side["volumeMounts"].append({"name": "scratch", "mountPath": "/scratch"})
+    one = run(
+        machine,
+        containers=[shell("main", wait + "exec tail /dev/zero"), side],
+        volumes=[{"name": "data", "claim": {"size": "1Mi"}}, {"name": "scratch", "emptyDir": {"medium": "Memory"}}],
+        restartPolicy="Never",
+        shareProcessNamespace=True,
+    )
+    await machine.until(lambda pids: len(pids) == 3)
+    held = " ".join(held_of_the_machine(machine, one.key.text))
+    assert all(part in held for part in ("containerd-shim", "/memory", "/shm", "/netns")), held
+    (data,) = machine.directory.glob("claims/*/*/")
+    (data / "go").touch()
+    await machine.until(lambda pids: not held_of_the_machine(machine, one.key.text))
+    assert machine.agent.statuses()[one.key].phase == "Failed"
+    assert [piece async for piece in machine.agent.sessions.logs(one.key, LogOptions(container="side"))] == [b"done\n"]
+    ends = [await machine.runtime.state(f"{one.key.text}-{name}") for name in ("main", "side")]
+    assert [(end.exit_code, end.out_of_memory) for end in ends] == [(137, True), (3, False)]
+
+
+async def test_a_released_container_starts_again_and_then_has_its_new_end(machine: Machine) -> None:
+    script = "[ -e /ran ] && exec sleep 1000; : > /ran; exit 3"
+    log = machine.directory / "again.log"
+    spec = ContainerSpec(id="again", image=BUSYBOX_IMAGE, command=("sh", "-c", script), stdout=log, stderr=log)
+    await machine.runtime.create(spec)
+    await machine.runtime.start(spec.id)
+    await machine.until(lambda pids: not pids)
+    ended = await machine.runtime.state(spec.id)
+    for _ in range(2):
+        await machine.runtime.release(spec.id)
+        assert await machine.runtime.state(spec.id) == ended
+    await machine.runtime.start(spec.id)
+    await machine.runtime.release(spec.id)
+    assert list(await machine.pids()) == [spec.id], "what runs is left alone"
+    await machine.runtime.stop(spec.id, grace_s=0)
+    await machine.runtime.release(spec.id)
+    assert (await machine.runtime.state(spec.id)).exit_code == 137
+    await machine.runtime.delete(spec.id)

@@ -119,7 +119,7 @@ files:
   # by instance: result.json, with the tag veil.result/1, and each frozen file under its SHA-256. The owner gets a line of JSON
   # with the tag veil.result-notice/1. A file in datasets/runs/ has `held` if the instance's output waits for a review
   - { name: results/, version: 1, since: "0.10.0" }
-  # veil.dev/…, kept by the runtime: whose container it is, and what it was made from
+  # veil.dev/…, kept by the runtime: whose container it is, and what it was made from. From 0.10.0 also how it has ended
   - { name: labels of containers, since: "7657bc6" }
   # YAML or JSON, by the schemas in schemas/
   - { name: "manifests, committee files, key plans", version: v1alpha1, since: "ba1e4bc" }

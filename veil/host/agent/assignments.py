@@ -85,8 +85,12 @@ class Assignments:
 
     def goes_on(self, key: ReplicaKey) -> bool:
         """True if the Instance is to run and has not ended for good."""
+        return key in self._desired and not self.has_finished(key)
+
+    def has_finished(self, key: ReplicaKey) -> bool:
+        """True if the Instance's last status says that it has ended for good."""
         status = self.statuses.get(key)
-        return key in self._desired and (status is None or status.phase not in ("Succeeded", "Failed"))
+        return status is not None and status.phase in ("Succeeded", "Failed")
 
     def details(self, key: ReplicaKey) -> StatusDetails:
         """Returns the part of an Instance's status that only its home nodes get."""

@@ -17,7 +17,7 @@ from veil.host.agent.plan.keys import LABEL_CONTAINER, PAUSE, grace_of, is_added
 from veil.host.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan
 from veil.host.agent.probing.before_stop import LEAST_S, BeforeStop
 from veil.host.agent.probing.probe_calls import ProbeCalls
-from veil.host.runtime.ports import Container, ContainerSpec, ContainerState, Runtime
+from veil.host.runtime.ports import Container, ContainerSpec, ContainerState, ReleasingRuntime, Runtime
 from veil.model.manifest.validation.rules import CONTAINERS_MAX
 
 
@@ -37,6 +37,8 @@ class Containers:
         """The value of ``_turn`` when each container last changed. An answer that was requested before that may be stale."""
         self._grace = Grace()
         self._stopping: dict[str, asyncio.Future[Container]] = {}
+        self._released: set[str] = set()
+        """The containers to which nothing has happened since their release."""
         self.listed = False
         """True once the agent has listed all of the runtime's containers."""
 
@@ -138,6 +140,19 @@ class Containers:
             grace_s = await self._before_stop.run(id, grace_s)
         return await self._runtime.stop(id, grace_s=grace_s)
 
+    def are_released(self, key: ReplicaKey) -> bool:
+        """True if the Instance has containers, and nothing has happened to any of them since :meth:`release`."""
+        return key in self._ids and self._ids[key] <= self._released
+
+    async def release(self, id: str) -> None:
+        """Frees what a container that does not run still holds of the machine, apart from its files."""
+        if isinstance(self._runtime, ReleasingRuntime):
+            try:
+                await self._runtime.release(id)
+            finally:
+                self._touch(id)
+        self._released.add(id)
+
     async def remove(self, key: ReplicaKey, id: str, *, grace_s: float) -> None:
         """Stops a container within the grace period, then deletes every trace of it. One that is gone already is no error."""
         try:
@@ -188,6 +203,7 @@ class Containers:
 
     def _touch(self, id: str) -> int:
         self._views.pop(id, None)
+        self._released.discard(id)
         self._turn += 1
         self._changed_at[id] = self._turn
         return self._turn

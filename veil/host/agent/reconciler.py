@@ -8,6 +8,7 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from ipaddress import IPv4Address
 
 from msgspec import structs
 
@@ -135,6 +136,7 @@ class InstanceReconciler:
         if message := self._evictions.marked(desired.key):
             self._assignments.publish(desired.key, evicted(message, self._clock.now_s()))
             self._restart_requests.finish(desired.key)
+            await self._remove_network(desired.key.text)
             return None
         if (request := self._restart_requests.session_of(desired.key)) is not None:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
@@ -145,6 +147,7 @@ class InstanceReconciler:
             await self._executor.make_ready(desired.key, plan)
             return None
         if plan.once and await self._ends_for_good(desired, plan):
+            await self._release_if_finished(desired.key)
             return None
         if not (desired.starts and desired.has_claims) and await self._waits(desired, plan):
             return None
@@ -152,10 +155,27 @@ class InstanceReconciler:
         for _ in range(PASSES_MAX):
             decision = await self._decide(desired.key, plan)
             if not decision.actions:
+                await self._release_if_finished(desired.key)
                 return self._until(decision)
             if not await self._executor.carry_out(desired.key, plan, decision):
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
+
+    async def _release_if_finished(self, key: ReplicaKey) -> None:
+        """Frees what a finished Instance holds besides its files: its address and ports, its mounts, and the runtime's processes.
+
+        A restart of the machine leaves as little, and a start makes all of it again.
+        """
+        if not self._assignments.has_finished(key) or not self._containers.listed or self._containers.are_released(key):
+            return
+        containers = await self._containers.of(key)
+        if any(map(is_running, containers)):
+            return
+        await self._remove_network(key.text)
+        await asyncio.to_thread(self._volumes.unmount, key.text)
+        for container in containers:
+            await self._containers.release(container.id)
+        await asyncio.to_thread(self._logs.stop_tending, key.text)
 
     async def _stop_foreign_run(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
         """Stops a run on a dataset that is not known to be of this template, even if the template cannot start.
@@ -406,8 +426,7 @@ class InstanceReconciler:
             cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
-        address = self._networks.address_of(key.text) if self._networks is not None else ""
-        reports = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
+        reports = container_reports(plan, actual, seen, self._address_of(key)) + self.ephemeral.reports(key, actual)
         if self._datasets is not None and not self._datasets.shows_output(key, plan.datasets):
             cause = ""  # a runtime's error can quote a path that the program has made
         if self._datasets is not None and self._datasets.is_reviewed(key, plan.datasets):
@@ -420,6 +439,13 @@ class InstanceReconciler:
         self._assignments.containers[key] = reports
         self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)
+
+    def _address_of(self, key: ReplicaKey) -> str:
+        """Returns the Instance's address. As in Kubernetes, a finished one still shows the address that it has given back."""
+        address = self._networks.address_of(key.text) if self._networks is not None else ""
+        if not address and self._assignments.has_finished(key) and (reports := self._assignments.containers.get(key)):
+            return str(IPv4Address(reports[0].address))
+        return address
 
     async def remove(self, key: ReplicaKey) -> None:
         """Removes an Instance's containers and files, and forgets it.
@@ -469,5 +495,8 @@ class InstanceReconciler:
         if self._datasets is not None:
             await self._datasets.runs.forget(instance, has_log=instance in self._logs.spared)
             await self._datasets.hold_if_reviewed(instance)
+        await self._remove_network(instance)
+
+    async def _remove_network(self, instance: str) -> None:
         if self._networks is not None:
             await self._networks.remove(instance)

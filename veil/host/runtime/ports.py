@@ -240,6 +240,15 @@ class JoiningRuntime(Protocol):
         ...
 
 
+@runtime_checkable
+class ReleasingRuntime(Protocol):
+    """A runtime in which a container that has ended still holds a process and mounts."""
+
+    async def release(self, id: str) -> None:
+        """Frees these, unless the container runs. It keeps its files and its state, and can be started again. Raises NotFound."""
+        ...
+
+
 class Runtime(Protocol):
     """One container runtime. Raises RuntimeUnavailable when it does not answer, ImageUnavailable, ContainerFailed, NotFound."""
 

@@ -48,6 +48,8 @@ class Logs:
         self.paths = LogPaths(root)
         self._clock = clock
         self._indexes: dict[Path, LogIndex] = {}
+        self._tended: set[Path] = set()
+        """The files of ``_indexes`` that may still grow."""
         self._rotations: Counter[Path] = Counter()
         self._locks = ThreadLocks()
         self.spared: set[str] = set()
@@ -95,6 +97,7 @@ class Logs:
             last_words.keep(self.paths.last_words(instance, container))
         for path in paths:  # first, so that it waits only for a rotation that has already begun
             del self._indexes[path]
+            self._tended.discard(path)
         for path in paths:
             with self._lock(path):
                 self._rotations.pop(path, None)
@@ -114,7 +117,7 @@ class Logs:
 
     def observe(self, now_s: float) -> None:
         """Notes in each file's index what has arrived. Blocks for some microseconds a file."""
-        for path in self._indexes.copy():
+        for path in self._tended.copy():
             self._observe(path, now_s)
 
     def _observe(self, path: Path, now_s: float) -> None:
@@ -147,12 +150,22 @@ class Logs:
         It blocks, so it must not run in the event loop.
         """
         self.observe(now_s)
-        return sum(self._rotate(path, index, now_s) for path, index in self._indexes.copy().items() if index.end > LOG_MAX_BYTES)
+        return sum(self._rotate_if_full(path, now_s) for path in self._tended.copy())
 
-    def _rotate(self, path: Path, index: LogIndex, now_s: float) -> bool:
-        """Rotates a file. Returns False if it was removed or put aside meanwhile."""
+    def stop_tending(self, instance: str) -> None:
+        """Tends an Instance's files for the last time until the next :meth:`prepare`. Blocks."""
+        home = self.paths.instance(instance)
+        for path in [path for path in self._tended.copy() if path.parent.parent == home]:
+            self._observe(path, self._clock.now_s())
+            self._rotate_if_full(path, self._clock.now_s())
+            self._tended.discard(path)
+
+    def _rotate_if_full(self, path: Path, now_s: float) -> bool:
+        """Rotates a file that is over LOG_MAX_BYTES. Returns False if it is not, or was removed or put aside meanwhile."""
+        if (index := self._indexes.get(path)) is None or index.end <= LOG_MAX_BYTES:
+            return False
         with self._lock(path):
-            if self._indexes.get(path) is not index:
+            if self._indexes.get(path) is not index or index.end <= LOG_MAX_BYTES:
                 return False
             rotate(path, now_s)
             index.cut()
@@ -160,6 +173,7 @@ class Logs:
             return True
 
     def _index_of(self, path: Path) -> LogIndex:
+        self._tended.add(path)
         return self._indexes.get(path) or self._indexes.setdefault(path, LogIndex(path))
 
     async def read(

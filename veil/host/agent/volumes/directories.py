@@ -344,6 +344,12 @@ class Volumes:
         with self._instances[instance]:
             self._unmake_memory(self.home(instance) / PARTS)
 
+    def unmount(self, instance: str) -> None:
+        """Unmounts all of a finished Instance: its subPaths, and what is in memory, such as its Secrets."""
+        with self._instances[instance], self._lock:
+            if presence.exists(home := self.home(instance)):
+                self._unmake_memory(home)
+
     def prepare_guest(self, instance: str, containers: Iterable[str]) -> None:
         """Puts an Instance on the guests' file system, before anything else is made for it. Raises NotFound, OSError."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -81,6 +81,7 @@ from veil.host.runtime.containerd.records import (
     STDIN,
     STDOUT,
     STOP_SIGNAL,
+    end_label,
     limits_of,
     record_of,
     runtime_of,
@@ -322,16 +323,19 @@ class ContainerdRuntime:
         await self._end(id, stop_signal(record.labels.get(STOP_SIGNAL, "")), grace_s)
         return self._view(record, await self._tasks.get(id))
 
+    async def release(self, id: str) -> None:
+        async with self._locks[check_id(id)]:
+            record, task = await asyncio.gather(self._get_record(id), self._tasks.get(id))
+            if task is not None and task.state not in (ContainerState.CREATED, ContainerState.EXITED):
+                return
+            container = self._view(record, task)
+            if task is not None and container.state is ContainerState.EXITED:
+                await self._set_labels(record, end_label(record, container))
+            await self._clear_task(id)
+
     async def delete(self, id: str) -> None:
         async with self._locks[check_id(id)]:
-            self._ready.pop(id, None)
-            await self._remove_task(id)
-            self._shared.forget(id)
-            self._consoles.forget(id)
-            await asyncio.to_thread(clear, self._mounts / id)
-            if self._views is not None:
-                await asyncio.to_thread(self._views.forget, id)
-            self._launches.forget(id)
+            await self._clear_task(id)
             await self._snapshots.remove(id)
             with contextlib.suppress(NotFound):
                 await self._call("containers", "Delete", id=id)
@@ -587,6 +591,17 @@ class ContainerdRuntime:
             finally:
                 await cancel_and_wait(waiting)
         raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
+
+    async def _clear_task(self, id: str) -> None:
+        """Removes a task, and all that :meth:`_create_task` has made for it."""
+        self._ready.pop(id, None)
+        await self._remove_task(id)
+        self._shared.forget(id)
+        self._consoles.forget(id)
+        await asyncio.to_thread(clear, self._mounts / id)
+        if self._views is not None:
+            await asyncio.to_thread(self._views.forget, id)
+        self._launches.forget(id)
 
     async def _remove_task(self, id: str) -> None:
         async for attempt in _retries_during_cleanup():

@@ -1,10 +1,11 @@
 """Makes and reads the record that containerd has of a container, together with the container's task.
 
-The record also carries what containerd does not remember: where the logs go, when the task was started, how much CPU it may have.
+The record also carries what containerd does not remember: where the logs go, when the task ran, how much CPU it may have.
 """
 
 import json
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +34,9 @@ LAYER = _OWN + "layer"
 
 SHARES_IN, PROCESSES_OF, STDIN = (_OWN + name for name in ("shares-in", "processes-of", "stdin"))
 """These labels have the specification's fields of the same names."""
+
+ENDED = _OWN + "ended"
+"""This label says how a run ended whose task was released. It counts only for the start that it names."""
 
 _RUNC_OPTIONS = "containerd.runc.v1.Options"
 
@@ -71,6 +75,10 @@ def with_owner(runtime: Any, owner: int) -> Any:
 def view(record: Any, task: Task | None) -> Container:
     """Returns what record and task say of a container. One that was started and has no task is UNKNOWN: its end was not seen."""
     started = record.labels.get(STARTED, "")
+    if task is None and (end := json.loads(record.labels.get(ENDED, "{}")).get(started)):
+        exit_code, finished_s, out_of_memory = end
+        released = Task(id=record.id, state=ContainerState.EXITED, pid=0, exit_code=exit_code, finished_s=finished_s)
+        return replace(view(record, released), out_of_memory=out_of_memory)
     state = task.state if task is not None else ContainerState.UNKNOWN if started else ContainerState.CREATED
     if state is ContainerState.EXITED and not started:  # its task was killed before anything of the image ran
         state = ContainerState.CREATED
@@ -86,6 +94,11 @@ def view(record: Any, task: Task | None) -> Container:
         manifest=record.labels.get(MANIFEST, ""),
         labels=_labels(record.labels),
     )
+
+
+def end_label(record: Any, ended: Container) -> dict[str, str]:
+    """Returns the label from which :func:`view` reads the container's end once its task is gone."""
+    return {ENDED: json.dumps({record.labels[STARTED]: (ended.exit_code, ended.finished_s, ended.out_of_memory)})}
 
 
 def _labels(labels: Mapping[str, str]) -> dict[str, str]:

@@ -1,0 +1,71 @@
+"""An Instance that has ended for good keeps its status and logs, and gives back the rest."""
+
+import asyncio
+from typing import Any
+
+import pytest
+
+from tests.unit.host.agent.host import Host
+from veil.base.types import LogOptions
+from veil.host.agent.agent import RESYNC_S
+from veil.host.agent.logs.index import load
+from veil.host.agent.plan.keys import DesiredInstance
+
+pytestmark = pytest.mark.looptime
+
+PORT = {"containerPort": 80, "hostPort": 8080}
+MAIN = {"name": "main", "image": "app:1", "ports": [PORT], "volumeMounts": [{"name": "scratch", "mountPath": "/scratch"}]}
+SCRATCH = {"name": "scratch", "emptyDir": {"medium": "Memory"}}
+
+
+async def start(host: Host, **template: Any) -> DesiredInstance:
+    wanted = host.instance(**{"containers": [MAIN], "volumes": [SCRATCH], "restartPolicy": "Never", **template})
+    host.want(wanted)
+    await host.until(lambda: host.id() in host.running(), 30)
+    return wanted
+
+
+@pytest.mark.parametrize("once", [False, True])
+@pytest.mark.parametrize(("code", "phase"), [(0, "Succeeded"), (3, "Failed")])
+async def test_the_next_pod_gets_its_port(host: Host, code: int, phase: str, once: bool) -> None:
+    first = await start(host, once=once)
+    host.machine.finish(host.id(), code)
+    await host.until(lambda: host.status().phase == phase, 30)
+    host.want(first, host.instance(2, containers=[MAIN], volumes=[SCRATCH]))
+    await host.until(lambda: host.running() == {host.id(2)}, 30)
+    assert list(host.links.attached) == [host.key(2).text]
+    assert [attached.instance for attached in host.isolation.attached] == [host.key(2).text]
+
+
+async def test_it_is_released_once_and_shows_the_same_as_before(host: Host) -> None:
+    await start(host)
+    (running,) = host.agent.containers(host.key())
+    host.machine.finish(host.id(), 3)
+    await host.until(lambda: bool(host.unmounted), 30)
+    heard = list(host.heard)
+    await asyncio.sleep(3 * RESYNC_S)
+    (finished,) = host.agent.containers(host.key())
+    assert finished.address == running.address != 0
+    assert (host.heard, host.status().exit_code, host.count("start")) == (heard, 3, 1)
+    assert [home.name for home in host.unmounted] == [host.key().text]
+
+
+async def test_one_that_waits_for_its_next_try_keeps_its_address_and_volumes(host: Host) -> None:
+    await start(host, restartPolicy="OnFailure")
+    for restarts in (1, 2):
+        host.machine.finish(host.id(), 3)
+        await host.until(lambda restarts=restarts: host.status().restarts == restarts and bool(host.running()), 60)  # type: ignore[misc]
+    assert (list(host.links.attached), host.unmounted) == ([host.key().text], [])
+
+
+async def test_its_last_output_is_noted_and_its_files_are_then_left_alone(host: Host) -> None:
+    await start(host)
+    log = host.machine.records[host.id()].spec.stdout
+    log.write_bytes(b"done\n")
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: bool(host.unmounted), 30)
+    await asyncio.sleep(RESYNC_S)
+    assert [piece async for piece in host.agent.sessions.logs(host.key(), LogOptions())] == [b"done\n"]
+    log.write_bytes(b"done\nno container wrote this\n")
+    await asyncio.sleep(RESYNC_S)
+    assert [arrival.end for arrival in load(log)] == [len(b"done\n")]
