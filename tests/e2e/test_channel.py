@@ -40,10 +40,22 @@ def slow() -> Iterator[Cluster]:
         shutil.rmtree(directory.parent, ignore_errors=True)
 
 
+def as_administrator(cluster: Cluster) -> tuple[str, ...]:
+    return ("--dir", str(cluster.directory / "nodes" / "node-1"), "--keystore", str(cluster.directory / "admin.key"))
+
+
 def administer(cluster: Cluster, *command: str) -> Any:
-    """By the cluster's administrator."""
-    where = ("--dir", str(cluster.directory / "nodes" / "node-1"), "--keystore", str(cluster.directory / "admin.key"))
-    return json.loads(cluster.veil(*command, *where, "-o", "json").stdout)
+    return json.loads(cluster.veil(*command, *as_administrator(cluster), "-o", "json").stdout)
+
+
+def turn_channel_off(cluster: Cluster) -> bool:
+    """False if the command has met a standstill.
+
+    Nodes expect the pace of the last 32 blocks, which came each second. So this chain seems to stand just before each block.
+    """
+    done = cluster.veil("policy", "set", "--channel", "none", *as_administrator(cluster), check=False)
+    assert done.returncode == 0 or "the chain stands" in done.stderr, done.stderr
+    return done.returncode == 0
 
 
 def running(cluster: Cluster) -> int:
@@ -67,7 +79,7 @@ def test_workloads_run_before_the_next_block_and_stay_when_the_channel_goes(slow
     slow.veil("scale", "workload/web", "--replicas", "2")
     eventually(lambda: running(slow) == len(containers(slow)) == 2, what="two are left")
     before = containers(slow)
-    administer(slow, "policy", "set", "--channel", "none")
+    eventually(lambda: turn_channel_off(slow), timeout_s=10 * BLOCK_S, what="the channel is off")
     eventually(
         lambda: slow.get("workload", "web")["metadata"]["generation"] % 2 == 1,
         timeout_s=10 * BLOCK_S,
