@@ -1,6 +1,5 @@
 """Adds the renewal of the keys to the node."""
 
-import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -34,7 +33,6 @@ class RenewalCapability(Capability):
         local = node.local
         projection = node.state.projection
         self._wake = partial(node.forward.wake, LOOP)
-        self._timer: asyncio.TimerHandle | None = None
         self._renewer = KeyRenewer(
             LocalMember(local.identity, projection.cluster, node.state.mesh, projection, local.clock),
             local.settings.directory,
@@ -44,14 +42,12 @@ class RenewalCapability(Capability):
         )
 
     def loops(self) -> list[Periodic]:
-        return [Periodic(LOOP, self._sync, SYNC_S, needs_chain=True, woken_by_mesh=True)]
+        return [Periodic(LOOP, self._sync, SYNC_S, rest_s=HURRY_S, needs_chain=True, woken_by_mesh=True)]
 
     async def _sync(self) -> None:
         await self._renewer.sync()
-        if self._timer is not None:
-            self._timer.cancel()
         if self._renewer.is_hurried:
-            self._timer = asyncio.get_running_loop().call_later(HURRY_S, self._wake)
+            self._wake()
 
     def protocols(self) -> Mapping[str, CheckedHandler]:
         return {KEY_RENEWAL: self._renewer.serve}

@@ -40,6 +40,9 @@ HURRY_S = 0.2
 HURRY_FOR_S = 3.0
 """Founders wait for the first keys. So for HURRY_FOR_S after each step towards them, the node checks every HURRY_S."""
 
+HURRIED_STEPS_MAX = 40
+"""An honest founding has about ten steps. A seat that keeps changing its answers hurries the others only for so many."""
+
 PATIENCE_S = 120.0
 """A wait for the same thing turns the condition False after this long. Shorter ones are part of every renewal."""
 
@@ -68,6 +71,8 @@ class KeyRenewer:
         self._status = RenewalStatus(state="on")
         self._last_verdict = verdicts.not_due("this node has not read the chain yet")
         self._verdict_since_s = 0.0
+        self._steps = 0
+        """How often the verdict has changed."""
         self._next_s = 0.0
         self.serve = CheckedHandler(any_member, self._answer)
 
@@ -84,7 +89,8 @@ class KeyRenewer:
     @property
     def is_hurried(self) -> bool:
         """True if the next pass is due after HURRY_S."""
-        return self._is_founding and self._member.clock.monotonic_s() - self._verdict_since_s < HURRY_FOR_S
+        is_fresh = self._member.clock.monotonic_s() - self._verdict_since_s < HURRY_FOR_S
+        return is_fresh and self._steps <= HURRIED_STEPS_MAX and self._is_founding
 
     @property
     def _is_founding(self) -> bool:
@@ -119,6 +125,7 @@ class KeyRenewer:
         if verdict != self._last_verdict:
             self._last_verdict = verdict
             self._verdict_since_s = now_s
+            self._steps += 1
             if self._consent is not None:
                 log.info("renewal of the keys: %s", verdict.message or "not due")
         self._next_s = now_s if self.verdict.reason == "RenewalUnderWay" else now_s + IDLE_S

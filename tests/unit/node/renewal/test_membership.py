@@ -11,7 +11,8 @@ from veil.model.wire.codec import digest, encode
 from veil.model.wire.dealers import TwinKeyEpoch
 from veil.model.wire.nodes import KeyEpoch
 from veil.model.wire.peers.consents import OperatorConsent
-from veil.node.renewal.renewer import HURRY_FOR_S, IDLE_S, PATIENCE_S, SYNC_S
+from veil.model.wire.peers.key_renewal import RenewalStatus
+from veil.node.renewal.renewer import HURRIED_STEPS_MAX, HURRY_FOR_S, IDLE_S, PATIENCE_S, SYNC_S
 
 pytestmark = pytest.mark.looptime
 
@@ -56,6 +57,17 @@ async def test_a_node_hurries_only_just_after_a_step_towards_the_first_keys(foun
     await founded.admit("d")
     await a.renewer.sync()
     assert not a.renewer.is_hurried
+
+
+@pytest.mark.long(in_ci=True)
+async def test_a_seat_that_keeps_changing_its_answer_hurries_no_node_for_ever(founded: FoundedCluster) -> None:
+    a, _, c = await founded.admit("abc")
+    hurried = []
+    for step in range(HURRIED_STEPS_MAX + 1):
+        c.renewer._status = RenewalStatus(state="off" if step % 2 else "stopped")
+        await a.renewer.sync()
+        hurried.append(a.renewer.is_hurried)
+    assert hurried == [True] * HURRIED_STEPS_MAX + [False]
 
 
 @pytest.mark.long
