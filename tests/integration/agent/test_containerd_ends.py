@@ -131,10 +131,10 @@ async def test_a_released_container_starts_again_and_then_has_its_new_end(machin
     await machine.until(lambda pids: not pids)
     ended = await machine.runtime.state(spec.id)
     for _ in range(2):
-        await machine.runtime.release(spec.id)
+        assert await machine.runtime.release(spec.id)
         assert await machine.runtime.state(spec.id) == ended
     await machine.runtime.start(spec.id)
-    await machine.runtime.release(spec.id)
+    assert not await machine.runtime.release(spec.id)
     assert list(await machine.pids()) == [spec.id], "what runs is left alone"
     await machine.runtime.stop(spec.id, grace_s=0)
     await machine.runtime.release(spec.id)

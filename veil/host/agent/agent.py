@@ -349,7 +349,7 @@ class Agent:
         except (RuntimeUnavailable, DeadlineExceeded) as error:
             if key is None:
                 raise
-            if key in self._assignments:
+            if self._assignments.goes_on(key):
                 self._assignments.publish(key, runtime_unavailable(self._assignments.statuses.get(key), self._clock.now_s()))
             if isinstance(error, DeadlineExceeded):
                 raise

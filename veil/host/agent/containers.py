@@ -144,14 +144,19 @@ class Containers:
         """True if the Instance has containers, and nothing has happened to any of them since :meth:`release`."""
         return key in self._ids and self._ids[key] <= self._released
 
-    async def release(self, id: str) -> None:
-        """Frees what a container that does not run still holds of the machine, apart from its files."""
-        if isinstance(self._runtime, ReleasingRuntime):
+    async def release(self, key: ReplicaKey) -> bool:
+        """Frees what an Instance's containers hold of the machine besides their files. Returns False if one may still run."""
+        containers = await self.of(key)
+        if not self.listed or any(container.state is ContainerState.RUNNING for container in containers):
+            return False
+        for container in containers:
             try:
-                await self._runtime.release(id)
+                if isinstance(self._runtime, ReleasingRuntime) and not await self._runtime.release(container.id):
+                    return False
             finally:
-                self._touch(id)
-        self._released.add(id)
+                self._touch(container.id)
+        self._released.update(container.id for container in containers)
+        return True
 
     async def remove(self, key: ReplicaKey, id: str, *, grace_s: float) -> None:
         """Stops a container within the grace period, then deletes every trace of it. One that is gone already is no error."""

@@ -147,7 +147,7 @@ class InstanceReconciler:
             await self._executor.make_ready(desired.key, plan)
             return None
         if plan.once and await self._ends_for_good(desired, plan):
-            await self._release_if_finished(desired.key)
+            await self._release_if_finished(desired.key, plan)
             return None
         if not (desired.starts and desired.has_claims) and await self._waits(desired, plan):
             return None
@@ -155,27 +155,26 @@ class InstanceReconciler:
         for _ in range(PASSES_MAX):
             decision = await self._decide(desired.key, plan)
             if not decision.actions:
-                await self._release_if_finished(desired.key)
+                await self._release_if_finished(desired.key, plan)
                 return self._until(decision)
             if not await self._executor.carry_out(desired.key, plan, decision):
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
 
-    async def _release_if_finished(self, key: ReplicaKey) -> None:
+    async def _release_if_finished(self, key: ReplicaKey, plan: InstancePlan) -> None:
         """Frees what a finished Instance holds besides its files: its address and ports, its mounts, and the runtime's processes.
 
         A restart of the machine leaves as little, and a start makes all of it again.
         """
-        if not self._assignments.has_finished(key) or not self._containers.listed or self._containers.are_released(key):
+        if not self._assignments.has_finished(key):
             return
-        containers = await self._containers.of(key)
-        if any(map(is_running, containers)):
-            return
+        if not self._containers.are_released(key):
+            if not await self._containers.release(key):
+                return
+            if not plan.datasets:  # the site can still decide to review its results, which may be in memory
+                await asyncio.to_thread(self._volumes.unmount, key.text)
+            await asyncio.to_thread(self._logs.stop_tending, key.text)
         await self._remove_network(key.text)
-        await asyncio.to_thread(self._volumes.unmount, key.text)
-        for container in containers:
-            await self._containers.release(container.id)
-        await asyncio.to_thread(self._logs.stop_tending, key.text)
 
     async def _stop_foreign_run(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
         """Stops a run on a dataset that is not known to be of this template, even if the template cannot start.
@@ -441,7 +440,7 @@ class InstanceReconciler:
         return decide(plan, actual, seen)
 
     def _address_of(self, key: ReplicaKey) -> str:
-        """Returns the Instance's address. As in Kubernetes, a finished one still shows the address that it has given back."""
+        """Returns the Instance's address. A finished one shows the address that it has given back, until the node restarts."""
         address = self._networks.address_of(key.text) if self._networks is not None else ""
         if not address and self._assignments.has_finished(key) and (reports := self._assignments.containers.get(key)):
             return str(IPv4Address(reports[0].address))

@@ -244,8 +244,11 @@ class JoiningRuntime(Protocol):
 class ReleasingRuntime(Protocol):
     """A runtime in which a container that has ended still holds a process and mounts."""
 
-    async def release(self, id: str) -> None:
-        """Frees these, unless the container runs. It keeps its files and its state, and can be started again. Raises NotFound."""
+    async def release(self, id: str) -> bool:
+        """Frees these, or returns False if the container may still run. Raises NotFound.
+
+        The container keeps its files and its state, and can be started again.
+        """
         ...
 
 

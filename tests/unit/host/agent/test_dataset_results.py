@@ -257,6 +257,7 @@ async def test_a_rule_that_comes_after_the_start_holds_the_run_for_good(hospital
     assert await leaks(host) == []
     runs = [result.start.run for result in hospital.files.results.on("heart").values()]
     assert runs == ([] if state == "spared" else [hospital.events("start")[0].run])
+    assert state != "ended" or host.unmounted == [], "its results may be in memory"
 
 
 async def test_each_owner_has_places_of_its_own_within_a_bound_for_all(

@@ -7,6 +7,7 @@ import pytest
 
 from tests.unit.host.agent.host import Host
 from veil.base.types import LogOptions
+from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
 from veil.host.agent.logs.index import load
 from veil.host.agent.plan.keys import DesiredInstance
@@ -69,3 +70,20 @@ async def test_its_last_output_is_noted_and_its_files_are_then_left_alone(host: 
     log.write_bytes(b"done\nno container wrote this\n")
     await asyncio.sleep(RESYNC_S)
     assert [arrival.end for arrival in load(log)] == [len(b"done\n")]
+
+
+async def test_one_that_the_runtime_cannot_release_keeps_all_until_it_can(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    answers = [False, RuntimeUnavailable("it restarts"), True]
+
+    async def release(id: str) -> bool:
+        assert (list(host.links.attached), host.unmounted) == ([host.key().text], [])
+        if isinstance(answer := answers.pop(0), Exception):
+            raise answer
+        return bool(answer)
+
+    monkeypatch.setattr(host.runtime, "release", release, raising=False)
+    await start(host, once=True)
+    host.machine.finish(host.id(), 3)
+    await host.until(lambda: not host.links.attached, 3 * RESYNC_S)
+    assert not answers
+    assert [status.reason for _, status in host.heard if status.phase == "Failed"] == ["Error"]

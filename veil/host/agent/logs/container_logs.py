@@ -48,7 +48,7 @@ class Logs:
         self.paths = LogPaths(root)
         self._clock = clock
         self._indexes: dict[Path, LogIndex] = {}
-        self._tended: set[Path] = set()
+        self._tended: dict[Path, None] = {}
         """The files of ``_indexes`` that may still grow."""
         self._rotations: Counter[Path] = Counter()
         self._locks = ThreadLocks()
@@ -97,7 +97,7 @@ class Logs:
             last_words.keep(self.paths.last_words(instance, container))
         for path in paths:  # first, so that it waits only for a rotation that has already begun
             del self._indexes[path]
-            self._tended.discard(path)
+            self._tended.pop(path, None)
         for path in paths:
             with self._lock(path):
                 self._rotations.pop(path, None)
@@ -158,7 +158,7 @@ class Logs:
         for path in [path for path in self._tended.copy() if path.parent.parent == home]:
             self._observe(path, self._clock.now_s())
             self._rotate_if_full(path, self._clock.now_s())
-            self._tended.discard(path)
+            self._tended.pop(path, None)
 
     def _rotate_if_full(self, path: Path, now_s: float) -> bool:
         """Rotates a file that is over LOG_MAX_BYTES. Returns False if it is not, or was removed or put aside meanwhile."""
@@ -173,7 +173,7 @@ class Logs:
             return True
 
     def _index_of(self, path: Path) -> LogIndex:
-        self._tended.add(path)
+        self._tended[path] = None
         return self._indexes.get(path) or self._indexes.setdefault(path, LogIndex(path))
 
     async def read(

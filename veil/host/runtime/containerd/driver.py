@@ -323,15 +323,16 @@ class ContainerdRuntime:
         await self._end(id, stop_signal(record.labels.get(STOP_SIGNAL, "")), grace_s)
         return self._view(record, await self._tasks.get(id))
 
-    async def release(self, id: str) -> None:
+    async def release(self, id: str) -> bool:
         async with self._locks[check_id(id)]:
             record, task = await asyncio.gather(self._get_record(id), self._tasks.get(id))
             if task is not None and task.state not in (ContainerState.CREATED, ContainerState.EXITED):
-                return
+                return False
             container = self._view(record, task)
             if task is not None and container.state is ContainerState.EXITED:
                 await self._set_labels(record, end_label(record, container))
             await self._clear_task(id)
+            return True
 
     async def delete(self, id: str) -> None:
         async with self._locks[check_id(id)]:
