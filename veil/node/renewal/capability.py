@@ -42,7 +42,7 @@ class RenewalCapability(Capability):
         )
 
     def loops(self) -> list[Periodic]:
-        return [Periodic(LOOP, self._sync, SYNC_S, rest_s=HURRY_S, needs_chain=True, woken_by_mesh=True)]
+        return [Periodic(LOOP, self._sync, SYNC_S, rest_s=HURRY_S, needs_chain=True)]
 
     async def _sync(self) -> None:
         await self._renewer.sync()
