@@ -37,8 +37,8 @@ class Containers:
         """The value of ``_turn`` when each container last changed. An answer that was requested before that may be stale."""
         self._grace = Grace()
         self._stopping: dict[str, asyncio.Future[Container]] = {}
-        self._released: set[str] = set()
-        """The containers to which nothing has happened since their release."""
+        self.at_rest: set[ReplicaKey] = set()
+        """The finished Instances that hold only files. One is taken out when something happens to a container of it."""
         self.listed = False
         """True once the agent has listed all of the runtime's containers."""
 
@@ -140,10 +140,6 @@ class Containers:
             grace_s = await self._before_stop.run(id, grace_s)
         return await self._runtime.stop(id, grace_s=grace_s)
 
-    def are_released(self, key: ReplicaKey) -> bool:
-        """True if the Instance has containers, and nothing has happened to any of them since :meth:`release`."""
-        return key in self._ids and self._ids[key] <= self._released
-
     async def release(self, key: ReplicaKey) -> bool:
         """Frees what an Instance's containers hold of the machine besides their files. Returns False if one may still run."""
         containers = await self.of(key)
@@ -155,7 +151,6 @@ class Containers:
                     return False
             finally:
                 self._touch(container.id)
-        self._released.update(container.id for container in containers)
         return True
 
     async def remove(self, key: ReplicaKey, id: str, *, grace_s: float) -> None:
@@ -208,7 +203,7 @@ class Containers:
 
     def _touch(self, id: str) -> int:
         self._views.pop(id, None)
-        self._released.discard(id)
+        self.at_rest.discard(self._owners.get(id))
         self._turn += 1
         self._changed_at[id] = self._turn
         return self._turn

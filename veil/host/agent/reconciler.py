@@ -15,7 +15,7 @@ from msgspec import structs
 from veil.base.concurrency.slots import NamespaceSlots
 from veil.base.concurrency.task_set import cancel_and_wait
 from veil.base.types import NO_NAMESPACE, NamespaceId, ReplicaKey
-from veil.errors import InvalidInput, StorageUnavailable
+from veil.errors import InvalidInput, RuntimeUnavailable, StorageUnavailable
 from veil.host.agent.assignments import Assignments, Plans
 from veil.host.agent.dataset_guard import DatasetGuard
 from veil.host.agent.dataset_results import freeze_results
@@ -168,12 +168,17 @@ class InstanceReconciler:
         """
         if not self._assignments.has_finished(key):
             return
-        if not self._containers.are_released(key):
-            if not await self._containers.release(key):
+        if key not in self._containers.at_rest:
+            try:
+                if not await self._containers.release(key):
+                    return
+            except RuntimeUnavailable as error:  # the next look tries again
+                log.warning("%s has ended, and cannot be released yet: %s", key.text, error.message)
                 return
             if not plan.datasets:  # the site can still decide to review its results, which may be in memory
                 await asyncio.to_thread(self._volumes.unmount, key.text)
             await asyncio.to_thread(self._logs.stop_tending, key.text)
+            self._containers.at_rest.add(key)
         await self._remove_network(key.text)
 
     async def _stop_foreign_run(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
@@ -452,6 +457,7 @@ class InstanceReconciler:
         Its restarts go too, so it starts afresh if it comes back.
         """
         self._plans.forget(key)
+        self._containers.at_rest.discard(key)
         self._cleared_for.pop(key, None)
         self._images.forget(key)
         self._troubles.forget(key)
