@@ -35,7 +35,8 @@ def test_a_revoked_token_stays_void_and_the_old_share_is_not_used(cluster: Clust
         return [token["name"] for token in json.loads(cluster.veil("token", "list", "-o", "json", at=THIRD).stdout)["items"]]
 
     def bookmarks() -> list[bytes]:
-        return [path.read_bytes() for path in sorted(directory.parent.glob("*/bookmarks/*")) if path.parents[1] != directory]
+        written = sorted(directory.parent.glob("*/bookmarks/[!.]*"))  # a draft's name begins with a dot
+        return [path.read_bytes() for path in written if path.parents[1] != directory]
 
     def epoch() -> int:
         return json.loads(cluster.veil("status", "--dir", str(directory), "-o", "json", check=False).stdout)["keys"]["epoch"]
