@@ -54,7 +54,7 @@ async def test_a_drain_moves_the_pods_while_their_instances_stay_running(rig: Ag
     finally:
         rig.given.kubectl("uncordon", machine.name)
     for one in three:
-        assert {status.phase for status in rig.history(one)} == {"Running"}, rig.history(one)
+        assert not [(status.reason, status.message) for status in rig.history(one) if status.phase != "Running"], one.workload
         assert not all(status.ready for status in rig.history(one))
     assert not rig.agent.given_up
     assert not rig.gone

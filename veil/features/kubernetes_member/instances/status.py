@@ -31,6 +31,9 @@ NO_FULL_NAME = "on this node the pod does not know its full name: its subdomain 
 _NO_START = {"CreateContainerConfigError", "CreateContainerError", "RunContainerError", "StartError", "ContainerCannotRun"}
 _ON_ITS_WAY = {plain.CONTAINER_CREATING, plain.INITIALIZING, plain.NOT_STARTED}
 
+_CACHE_IS_LATE = "failed to sync secret cache"
+"""A busy kubelet says this if it has not read a Secret within a second, and tries again (pkg/kubelet/util/manager)."""
+
 _IMAGE_CAUSES = {
     "its registry has no such image": ("not found", "manifest unknown", "no match for platform"),
     "its registry refuses the login": ("unauthorized", "access denied", "authorization failed", "403 forbidden"),
@@ -185,7 +188,7 @@ def _as_container(planned: Planned, container: ContainerView, now_s: float) -> C
 def _trouble(planned: Planned, container: ContainerView) -> Trouble | None:
     if container.lacks_image:
         return Trouble(reason=plain.IMAGE_PULL, message=_image_message(planned.spec.image, container), attempts=1, until_s=0.0)
-    if container.reason in _NO_START:
+    if container.reason in _NO_START and _CACHE_IS_LATE not in container.message:
         cause = _cause(_START_CAUSES, container)
         return Trouble(reason=plain.CONTAINER_ERROR, message=cannot_run(planned), attempts=1, until_s=0.0, said=cause)
     return None

@@ -72,6 +72,10 @@ def brief(report: PodReport | None) -> tuple[str, str, str]:
             waiting("CrashLoopBackOff", **CRASHED),
             *("Creating", "CrashLoopBackOff", "container main ended with exit code 7; each restart waits longer"),
         ),
+        (
+            waiting("CreateContainerConfigError", message="failed to sync secret cache: timed out waiting for the condition"),
+            *("Pending", "ContainerCreating", "container main is being created"),
+        ),
         (waiting("CreateContainerError"), "Creating", "ContainerError", "container main cannot be run: ContainerFailed"),
     ],
 )
