@@ -40,6 +40,7 @@ READERS = {
     "veil/cluster/members_chain/mempool.py": "geth",
     "veil/cluster/members_chain/registry.py": "geth",
     "veil/features/kubernetes_member/instances/status.py:_cause": "a kubelet",
+    "veil/features/kubernetes_member/instances/status.py:_trouble": "a kubelet",
     "veil/features/kubernetes_member/instances/views.py:pod_view": "a kubelet",
     "veil/host/runtime/containerd/connection.py:translate": "containerd",
     "veil/features/virtual_node/network/stand_ins.py:StandIns": "Kubernetes",
