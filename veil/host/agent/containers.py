@@ -38,7 +38,7 @@ class Containers:
         self._grace = Grace()
         self._stopping: dict[str, asyncio.Future[Container]] = {}
         self.at_rest: set[ReplicaKey] = set()
-        """The finished Instances that hold only files. One is taken out when something happens to a container of it."""
+        """The finished Instances that hold only files. One is taken out when it begins again, or a container changes."""
         self.listed = False
         """True once the agent has listed all of the runtime's containers."""
 

@@ -109,6 +109,8 @@ class InstanceReconciler:
         self._removals = NamespaceSlots(REMOVALS_AT_ONCE, "the removal of volumes")
 
     async def run(self, desired: DesiredInstance) -> float | None:
+        if not self._assignments.has_finished(desired.key):
+            self._containers.at_rest.discard(desired.key)
         if self._datasets is not None and not await self._stop_foreign_run(self._datasets, desired):
             return None
         if desired.spec.get(MISSING):
@@ -166,20 +168,19 @@ class InstanceReconciler:
 
         A restart of the machine leaves as little, and a start makes all of it again.
         """
-        if not self._assignments.has_finished(key):
+        if not self._assignments.has_finished(key) or key in self._containers.at_rest:
             return
-        if key not in self._containers.at_rest:
-            try:
-                if not await self._containers.release(key):
-                    return
-            except RuntimeUnavailable as error:  # the next look tries again
-                log.warning("%s has ended, and cannot be released yet: %s", key.text, error.message)
+        try:
+            if not await self._containers.release(key):
                 return
-            if not plan.datasets:  # the site can still decide to review its results, which may be in memory
-                await asyncio.to_thread(self._volumes.unmount, key.text)
-            await asyncio.to_thread(self._logs.stop_tending, key.text)
-            self._containers.at_rest.add(key)
+        except RuntimeUnavailable as error:  # the next look tries again
+            log.warning("%s has ended, and cannot be released yet: %s", key.text, error.message)
+            return
+        if not plan.datasets:  # the site can still decide to review its results, which may be in memory
+            await asyncio.to_thread(self._volumes.unmount, key.text)
         await self._remove_network(key.text)
+        await asyncio.to_thread(self._logs.stop_tending, key.text)  # last, as it fails on a full disk
+        self._containers.at_rest.add(key)
 
     async def _stop_foreign_run(self, datasets: DatasetGuard, desired: DesiredInstance) -> bool:
         """Stops a run on a dataset that is not known to be of this template, even if the template cannot start.

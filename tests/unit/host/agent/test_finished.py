@@ -1,6 +1,7 @@
 """An Instance that has ended for good keeps its status and logs, and gives back the rest."""
 
 import asyncio
+import errno
 from typing import Any
 
 import pytest
@@ -9,6 +10,7 @@ from tests.unit.host.agent.host import Host
 from veil.base.types import LogOptions
 from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
+from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.index import load
 from veil.host.agent.plan.keys import DesiredInstance
 
@@ -87,3 +89,25 @@ async def test_one_that_the_runtime_cannot_release_keeps_all_until_it_can(host: 
     await host.until(lambda: not host.links.attached, 3 * RESYNC_S)
     assert not answers
     assert [status.reason for _, status in host.heard if status.phase == "Failed"] == ["Error"]
+
+
+async def test_logs_on_a_full_disk_do_not_keep_its_port(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(logs: Logs, instance: str) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(Logs, "stop_tending", fail)
+    await start(host)
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: not host.links.attached, 30)
+    assert host.status().phase == "Succeeded"
+
+
+async def test_one_that_never_had_a_container_is_released_again_after_a_restart(host: Host) -> None:
+    host.machine.missing_images.add("app:1")
+    host.want(host.instance(containers=[MAIN], volumes=[SCRATCH], activeDeadlineSeconds=60))
+    await host.until(lambda: bool(host.unmounted), 90)
+    host.agent.sessions.restart(host.key())
+    await host.until(lambda: bool(host.links.attached), 30)
+    host.unmounted.clear()
+    await host.until(lambda: not host.links.attached, 90)
+    assert [home.name for home in host.unmounted] == [host.key().text]
