@@ -164,6 +164,7 @@ class Executor:
 
     async def _act(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> bool:
         """Carries out one action. Returns False if the container has to wait."""
+        self._containers.at_rest.discard(key)
         if action.verb is Verb.REMOVE:
             if action.gives_back:  # this try does not count: note that while the container still shows how it ended
                 history = self.history(key, action.container)

@@ -12,7 +12,9 @@ from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
 from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.index import load
+from veil.host.agent.network.networks import Networks
 from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.agent.plan.network_spec import Network
 
 pytestmark = pytest.mark.looptime
 
@@ -111,3 +113,19 @@ async def test_one_that_never_had_a_container_is_released_again_after_a_restart(
     host.unmounted.clear()
     await host.until(lambda: not host.links.attached, 90)
     assert [home.name for home in host.unmounted] == [host.key().text]
+
+
+async def test_one_whose_restart_outlasts_its_deadline_is_released_again(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    host.machine.missing_images.add("app:1")
+    host.want(host.instance(containers=[MAIN], volumes=[SCRATCH], activeDeadlineSeconds=5))
+    await host.until(lambda: bool(host.unmounted), 30)
+    attach = Networks.attach
+
+    async def attach_slowly(networks: Networks, network: Network) -> None:
+        await asyncio.sleep(10)
+        await attach(networks, network)
+
+    monkeypatch.setattr(Networks, "attach", attach_slowly)
+    host.agent.sessions.restart(host.key())
+    await asyncio.sleep(3 * RESYNC_S)
+    assert (host.status().phase, host.links.attached) == ("Failed", {})
