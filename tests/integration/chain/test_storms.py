@@ -17,13 +17,14 @@ import pytest
 
 from tests.integration.chain.liar import liar
 from tests.waiting import ENOUGH_S
+from veil.base.concurrency.retries import retrying
 from veil.base.types import Digest, Generation, PeerId, Shard
 from veil.cluster.chain.client import RegistryChain
 from veil.cluster.chain.endpoints.rpc import RpcRefused
 from veil.cluster.chain.events import ranges
 from veil.cluster.chain.events.history import read_registry
 from veil.cluster.chain.events.projector import follow
-from veil.errors import DeadlineExceeded, Refused, VeilError
+from veil.errors import ChainUnavailable, DeadlineExceeded, Refused, VeilError
 from veil.model.store.projection import Projection
 from veil.model.wire.objects import object_id
 
@@ -251,7 +252,7 @@ async def test_any_moves_with_reorgs_between_them(deployed: Any, seed: int) -> N
     await deployed.mine(DEPTH_MAX * MOVES)
     truth, faults = await deployed.client(), Faults(seed)
     async with liar(deployed.chain.rpc_url, faults) as url:
-        reader = await deployed.client(rpc_url=url)
+        reader = await retrying(ChainUnavailable, within_s=ENOUGH_S)(deployed.client, rpc_url=url)  # as a node starts
         writers = [await deployed.client(), await deployed.client()]
         for writer in writers:
             writer.sender._check_every_s = 0.2
