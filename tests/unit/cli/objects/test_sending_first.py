@@ -23,6 +23,7 @@ VALID = {kind: a_pod_owner(kind) for kind in API_VERSIONS} | {
     name: next(yaml.safe_load_all((EXAMPLES / f"{name}.yaml").read_text()))
     for name in ("hello", "cronjob", "service", "networkpolicy", "ingress", "gitsource", "namespace", "autoscaler")
 }
+VALID["namespace"]["spec"] = {"viewers": ["0x" + "1" * 40]}  # the example has no spec, and so is checked before it is sent
 METADATA = {"name": "data", "namespace": "default", "labels": {"app": "web"}, "annotations": {"note": "kept"}}
 VALID |= {
     kind: {"apiVersion": "v1", "kind": kind, "metadata": METADATA, **content}
