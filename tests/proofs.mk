@@ -189,7 +189,7 @@ soak-mesh: setup ## 10 nodes for an hour at 10 % packet loss; reports false deat
 SOAK_FHE_KEYS ?= dealer joint
 SOAK_FHE_dealer := sizes malformed flooded top
 SOAK_FHE_joint := sizes malformed flooded top
-soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (an hour; SOAK_FHE_KEYS=dealer or joint: half)
+soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (over an hour and a half; SOAK_FHE_KEYS=dealer or joint: half)
 
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
 	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
