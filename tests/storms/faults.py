@@ -9,7 +9,7 @@ from random import Random
 
 from tests.storms.cluster import Cluster
 from tests.storms.figures import Figures
-from tests.storms.judge import Possible, is_wanted
+from tests.storms.judge import Possible, is_missed
 from tests.storms.kernel import Replica
 from tests.storms.machine import PARTS, Machine
 from tests.storms.watch import Watch
@@ -152,7 +152,8 @@ async def returned_alone(scene: Scene) -> str:
 
 def _left(scene: Scene, had: set[Replica]) -> list[Replica]:
     """Those that run nowhere now, though they are still wanted."""
-    return [replica for replica in had - scene.watch.look().where.keys() if is_wanted(scene.possible, replica)]
+    look = scene.watch.look()
+    return [replica for replica in had if is_missed(scene.possible, look, replica)]
 
 
 async def cable_out(scene: Scene) -> str:

@@ -88,24 +88,31 @@ def unlike(possible: Possible, look: Look) -> dict[str, list[str]]:
 
 
 def _against(name: str, wish: Form | None, running: Mapping[Replica, frozenset[str]]) -> list[str]:
-    wanted = _wanted(wish)
+    """Replicas are counted. Which numbers they have is Veil's choice: scaling down keeps those that run."""
+    kept = _of_version(wish.version, running)[: wish.replicas] if wish is not None else []
     found = []
     for one, machines in sorted(running.items()):
-        if (one.number, one.version) not in wanted:
+        if one not in kept:
             found.append(f"{name}: replica {one.number} of version {one.version} runs on {_names(machines)}, wanted is {wish}")
         elif len(machines) > 1:
             found.append(f"{name}: replica {one.number} runs on {_names(machines)}")
-    missing = wanted - {(one.number, one.version) for one in running}
-    return found + [f"{name}: replica {number} of version {version} does not run" for number, version in sorted(missing)]
+    if wish is not None and len(kept) < wish.replicas:
+        found.append(f"{name}: {len(kept)} of {wish.replicas} replicas of version {wish.version} run")
+    return found
 
 
-def _wanted(wish: Form | None) -> set[tuple[int, int]]:
-    """Number and version of each replica."""
-    return {(number, wish.version) for number in range(wish.replicas)} if wish is not None else set()
+def _of_version(version: int, replicas: Iterable[Replica]) -> list[Replica]:
+    return sorted(one for one in replicas if one.version == version)
 
 
-def is_wanted(possible: Possible, replica: Replica) -> bool:
-    return any((replica.number, replica.version) in _wanted(wish) for wish in possible.get(replica.workload, ()))
+def _lacking(name: str, form: Form, replicas: Iterable[Replica]) -> int:
+    return max(0, form.replicas - sum(one.workload == name for one in _of_version(form.version, replicas)))
+
+
+def is_missed(possible: Possible, look: Look, replica: Replica) -> bool:
+    """It runs nowhere, and no other has taken its place."""
+    wishes = (wish for wish in possible.get(replica.workload, ()) if wish is not None and wish.version == replica.version)
+    return replica not in look.where and any(_lacking(replica.workload, wish, look.where) for wish in wishes)
 
 
 def _names(machines: Iterable[str]) -> str:
@@ -177,10 +184,9 @@ def not_running(instances: Iterable[str], looks: Sequence[Look], since_s: float)
     return sorted({*instances} - {replica.instance for replica in _seen(looks, since_s)})
 
 
-def never_done(name: str, form: Form, looks: Sequence[Look], since_s: float) -> list[int]:
-    """Of a workload that is said to be rolled out: the replicas that have run nowhere since then."""
-    ran = {(replica.number, replica.version) for replica in _seen(looks, since_s) if replica.workload == name}
-    return sorted(number for number, _ in _wanted(form) - ran)
+def never_done(name: str, form: Form, looks: Sequence[Look], since_s: float) -> int:
+    """Of a workload that is said to be rolled out: how many replicas have run nowhere since then."""
+    return _lacking(name, form, _seen(looks, since_s))
 
 
 def _seen(looks: Iterable[Look], since_s: float) -> set[Replica]:

@@ -2,13 +2,26 @@
 
 import pytest
 
-from tests.storms.judge import Disturbance, Form, Look, differences, never_done, not_running, stints, taken_back, twins, unfenced
+from tests.storms.judge import (
+    Disturbance,
+    Form,
+    Look,
+    differences,
+    is_missed,
+    never_done,
+    not_running,
+    stints,
+    taken_back,
+    twins,
+    unfenced,
+)
 from tests.storms.kernel import Replica
 
 pytestmark = pytest.mark.unit
 
 FIRST = Replica("web", 1, 0, 7)
 SECOND = Replica("web", 1, 1, 7)
+FIFTH = Replica("web", 1, 4, 7)
 LEASE_S = 20.0
 WANTED = {"web": [Form(2, 7)]}
 
@@ -25,7 +38,19 @@ def test_at_rest_is_what_is_wanted_and_nothing_else() -> None:
 
 
 def test_a_lost_replica() -> None:
-    assert differences(WANTED, look(a={FIRST})) == ["web: replica 1 of version 7 does not run"]
+    assert differences(WANTED, look(a={FIRST})) == ["web: 1 of 2 replicas of version 7 run"]
+
+
+def test_the_numbers_that_stay_after_scaling_down_may_have_gaps() -> None:
+    assert differences(WANTED, look(a={SECOND}, b={FIFTH})) == []
+    assert never_done("web", Form(2, 7), [look(a={SECOND}, b={FIFTH})], since_s=0) == 0
+
+
+def test_a_replica_is_missed_until_it_or_one_with_a_free_number_runs() -> None:
+    assert is_missed(WANTED, look(a={FIRST, Replica("other", 1, 1, 7)}), FIFTH)
+    assert not is_missed(WANTED, look(a={FIFTH}), FIFTH)
+    assert not is_missed(WANTED, look(a={FIRST, SECOND}), FIFTH)
+    assert not is_missed({"web": [Form(2, 8), None]}, look(), FIFTH)
 
 
 @pytest.mark.parametrize("orphan", [Replica("web", 1, 2, 7), Replica("web", 2, 0, 8), Replica("gone", 1, 0, 3)])
@@ -42,7 +67,7 @@ def test_of_a_change_that_was_answered_with_an_error_either_outcome_is_right() -
     either = {"web": [Form(2, 7), Form(1, 7), None]}
     for right in (look(), look(a={FIRST}), look(a={FIRST}, b={SECOND})):
         assert differences(either, right) == []
-    assert differences(either, look(b={SECOND})) != []
+    assert differences(either, look(a={FIRST}, b={SECOND, FIFTH})) != []
 
 
 def test_a_replica_that_moves_while_machines_are_read_is_no_twin() -> None:
@@ -87,6 +112,6 @@ def test_running_is_said_of_what_ended_long_ago() -> None:
 
 def test_done_is_said_of_a_rollout_that_is_not() -> None:
     looks = [look(0, a={FIRST}), look(10, b={SECOND})]
-    assert never_done("web", Form(2, 7), looks, since_s=0) == []
-    assert never_done("web", Form(2, 7), looks, since_s=5) == [0]
-    assert never_done("web", Form(2, 8), looks, since_s=0) == [0, 1]
+    assert never_done("web", Form(2, 7), looks, since_s=0) == 0
+    assert never_done("web", Form(2, 7), looks, since_s=5) == 1
+    assert never_done("web", Form(2, 8), looks, since_s=0) == 2

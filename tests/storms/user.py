@@ -127,9 +127,7 @@ class User:
             return
         since_s = self._watch.now_s() - self._stale_s
         if missing := await self._unseen(lambda: never_done(name, form, self._watch.looks, since_s)):
-            self._watch.wrong(
-                f"{machine.name}: rollout status says that {name} is done, but of {form} these do not run: {missing}"
-            )
+            self._watch.wrong(f"{machine.name}: rollout status says that {name} is done, but of {form} {missing} do not run")
 
     async def _ask_what_runs(self, machine: Machine) -> None:
         """A node that was left alone for a moment says Running of nothing that has ended."""
@@ -141,7 +139,7 @@ class User:
         if ended := await self._unseen(lambda: not_running(said, self._watch.looks, since_s)):
             self._watch.wrong(f"{machine.name}: get instances says Running of what ended over {self._stale_s:.0f} s ago: {ended}")
 
-    async def _unseen(self, missing: Callable[[], Sequence[object]]) -> Sequence[object]:
+    async def _unseen[T](self, missing: Callable[[], T]) -> T:
         """What is still missing after the looks of START_S."""
         until_s = self._watch.now_s() + START_S
         while (found := missing()) and self._watch.now_s() < until_s:
