@@ -194,5 +194,5 @@ soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real cipher
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
 	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
 
-soak-fhe-released: setup .setup/released ## every circuit gives the bytes of the compiled one, in epochs of every release (half an hour)
+soak-fhe-released: setup .setup/released ## every circuit gives the bytes of the compiled one, in epochs of every release (up to an hour)
 	@SOAK_FHE_CASES=1 $(PYTEST) tests/upgrade/test_released_circuits.py
