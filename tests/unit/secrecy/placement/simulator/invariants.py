@@ -12,7 +12,16 @@ from tests.unit.secrecy.placement.simulator.secrecy import Secrecy
 from veil.base.types import RoundId
 from veil.errors import Untrusted
 from veil.model.wire.codec import encode, sha256
-from veil.model.wire.placement.rounds import Commit, MissingContents, Offer, Passed, Telemetry, Withheld, transcript_root
+from veil.model.wire.placement.rounds import (
+    Commit,
+    DrawnOpen,
+    MissingContents,
+    Offer,
+    Passed,
+    Telemetry,
+    Withheld,
+    transcript_root,
+)
 from veil.secrecy.fhe.decryption.decision import order_of
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.effects import ROUND
@@ -179,10 +188,16 @@ class Watch:
             elif isinstance(message, Commit) and signed.signer == sender:
                 self.committed.setdefault((*of, message.round), self.world.now)
             elif isinstance(message, MissingContents) and message.what == "commitments":
-                searched = set(message.peers)
-                self.searched.setdefault(
-                    (receiver.number, receiver.life, opened_of(message.open).round), (self.world.now, searched)
-                )
+                self._begin_search(receiver, opened_of(message.open), set(message.peers))
+
+    def _begin_search(self, member, opened, peers):
+        """Where coordinators pick the names, a commitment from before may be to another round of this name."""
+        if (member.number, member.life, opened.round) in self.searched:
+            return
+        self.searched[member.number, member.life, opened.round] = (self.world.now, peers)
+        if not isinstance(opened, DrawnOpen):
+            for peer in peers:
+                self.committed.pop((member.number, member.life, peer, opened.round), None)
 
 
 def request_of(node, result):
