@@ -166,7 +166,7 @@ def excludes(monkeypatch, reason):
 
     def make(local, parts, opened, **rest):
         victim = identity_of(VICTIM).peer_id
-        if local.peer != World.evil_peer or victim not in opened.candidates:
+        if local.peer != World.evil_peer or victim not in opened.candidates or len(opened.candidates) == 1:
             return Round(local, parts, opened, **rest)
         if reason != reasons.GONE and opened.object_id not in first:
             first[opened.object_id] = opened.round
