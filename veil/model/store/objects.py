@@ -38,8 +38,8 @@ WATCH_WINDOW_S = 600.0
 WATCH_WINDOW_MIN_EVENTS = 32
 """This many events of a kind stay however old they are."""
 
-RV_BLOCK = 1000
-"""How many resourceVersions are reserved in the journal at once."""
+RV_BLOCK = 10**9
+"""How many resourceVersions are reserved in the journal at once: so many that a node whose disk is full does not run out."""
 
 UNHURRIED_S = 1.0
 """How long a write that is in no hurry waits for others to share a transaction with."""
@@ -168,6 +168,7 @@ class ObjectStore:
         return self._rv
 
     def _next_rv(self) -> int:
+        """Raises what ``reserve_rv`` raises, so a write calls it before it changes anything."""
         if self._rv + 1 >= self._reserved_end:
             first = self._reserve_rv(RV_BLOCK)
             assert first > self._rv, "resourceVersions go back"
@@ -281,10 +282,11 @@ class ObjectStore:
 
     def delete(self, kind: str, namespace: str, name: str) -> Obj | None:
         """Deletes an object, and returns it as it was, with the resourceVersion of its deletion; None if there is none."""
-        old = self._objects.get(kind, {}).pop((namespace, name), None)
+        old = self.find(kind, namespace, name)
         if old is None:
             return None
         rv = self._next_rv()
+        del self._objects[kind][namespace, name]
         last = old | {"metadata": old["metadata"] | {"resourceVersion": str(rv)}}
         self._changed((kind, namespace, name), WatchEvent("DELETED", last, rv, old))
         return last

@@ -5,6 +5,7 @@ import random
 import sqlite3
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import closing
 from itertools import count
 from pathlib import Path
@@ -17,9 +18,9 @@ from tests.doubles.disk_key import DISK_KEY
 from tests.seeds import SEED
 from tests.waiting import ENOUGH_S
 from veil.base.types import ClusterId
-from veil.errors import NotFound
+from veil.errors import NotFound, StorageUnavailable
+from veil.model.store import objects
 from veil.model.store.objects import (
-    RV_BLOCK,
     UNHURRIED_S,
     WATCH_WINDOW_EVENTS,
     WATCH_WINDOW_MIN_EVENTS,
@@ -37,8 +38,11 @@ class Reserver:
     def __init__(self) -> None:
         self.value = 0
         self.calls = 0
+        self.is_full = False
 
     def __call__(self, count: int) -> int:
+        if self.is_full:
+            raise StorageUnavailable("the disk is full")
         first = self.value + 1
         self.value += count
         self.calls += 1
@@ -240,18 +244,19 @@ def test_another_program_that_opens_the_file_leaves_its_log_in_place(tmp_path: P
         assert (tmp_path / "store.db-wal").exists()
 
 
-def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path) -> None:
+def test_versions_rise_over_restarts_and_without_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(objects, "RV_BLOCK", 10)
     reserve = Reserver()
     path = tmp_path / "store.db"
     store = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
-    for index in range(RV_BLOCK + 5):
+    for index in range(15):
         store.put(obj("a", index=index))
     assert reserve.calls == 2
     last = store.resource_version
     store.close()
 
     again = ObjectStore(path, key=DISK_KEY, reserve_rv=reserve)
-    assert again.get("Workload", "default", "a")["spec"]["index"] == RV_BLOCK + 4
+    assert again.get("Workload", "default", "a")["spec"]["index"] == 14
     assert again.resource_version > last
     with pytest.raises(Gone):
         again.watch("Workload", last)
@@ -280,6 +285,36 @@ def test_everything_comes_back_after_a_restart(tmp_path: Path) -> None:
     assert again.list("Workload") == before
     assert len(before) == 49
     again.close()
+
+
+def test_a_full_journal_stops_no_write() -> None:
+    reserve = Reserver()
+    store = ObjectStore(None, reserve_rv=reserve)
+    reserve.is_full = True
+    for index in range(5000):
+        store.put(obj("a", index=index))
+    assert store.get("Workload", "default", "a")["spec"]["index"] == 4999
+
+
+@pytest.mark.parametrize(
+    "write", [lambda store: store.delete("Workload", "default", "a"), lambda store: store.put(obj("b"))], ids=["delete", "put"]
+)
+def test_a_write_that_gets_no_version_changes_nothing(
+    write: Callable[[ObjectStore], object], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(objects, "RV_BLOCK", 2)
+    reserve, told = Reserver(), list[WatchEvent]()
+    store = ObjectStore(None, reserve_rv=reserve)
+    stored = store.put(obj("a"))
+    store.subscribe("Workload", told.append)
+    assert store.list("Workload", "default") == [stored]
+    reserve.is_full = True
+    with pytest.raises(StorageUnavailable):
+        write(store)
+    assert (store.list("Workload", "default"), store.list("Workload"), told) == ([stored], [stored], [])
+    reserve.is_full = False
+    write(store)
+    assert len(told) == 1
 
 
 def test_a_full_disk_stops_nobody_and_is_caught_up_with(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
