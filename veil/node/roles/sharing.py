@@ -59,6 +59,7 @@ class RoleSharing:
         members = self._mesh.members()
         self._began_s = min(self._began_s, now_s)
         self.book.forget_ended()
+        self.book.save_again()
         others = self._others()
         present = others & {member.peer for member in members if member.state in (PeerState.ALIVE, PeerState.SUSPECT)}
         self._due_s = {peer: due_s for peer, due_s in self._due_s.items() if peer in present and due_s > now_s}

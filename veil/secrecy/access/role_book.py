@@ -5,6 +5,7 @@ Decisions read this book alone. So an object that reached the store in another w
 
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -43,6 +44,7 @@ class RoleBook:
         self._scopes: dict[str, RoleScope] = {}
         self._objects: dict[str, dict[RoleKey, Obj]] = {}
         self._digests: dict[str, bytes] = {}
+        self._unsaved: set[str] = set()
         self._in_effect: RolesInEffect | None = None
         self.write_count = 0
         """How many changes this node's own users have made."""
@@ -99,7 +101,16 @@ class RoleBook:
                 self._save(merged)
             except StorageUnavailable as error:  # a revocation counts on a full disk too
                 log.warning("%s", error.message)
+                self._unsaved.add(merged.namespace)
         return True
+
+    def save_again(self) -> None:
+        """Writes the scopes that were heard while the disk was full, if it has room now."""
+        self._unsaved &= self._scopes.keys()
+        for name in sorted(self._unsaved):
+            with suppress(StorageUnavailable):
+                self._save(self._scopes[name])
+                self._unsaved.remove(name)
 
     def forget_ended(self) -> None:
         """Drops the scopes of deleted namespaces. Call it only once the chain has been read. Raises OSError."""

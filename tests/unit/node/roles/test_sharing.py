@@ -1,8 +1,11 @@
 """Two nodes of one organisation share their roles over the fake mesh."""
 
+import errno
 import itertools
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock, patch
 
 import msgspec
 import pytest
@@ -20,7 +23,7 @@ from veil.model.wire.objects import Envelope, object_id
 from veil.model.wire.peers.roles import RoleScope
 from veil.node.roles.organisation import OwnOrganisation
 from veil.node.roles.sharing import CATCH_UP_MAX_S, REFRESH_S, ROLES, RoleSharing
-from veil.secrecy.access import role_scopes
+from veil.secrecy.access import role_book, role_scopes
 from veil.secrecy.access.role_book import RoleBook
 from veil.secrecy.access.role_scopes import ROLES_MAX_BYTES, merge_records, write_record
 from veil.secrecy.access.roles import RoleKey
@@ -53,6 +56,10 @@ class Node:
 async def sync(*nodes: Node) -> None:
     for node in nodes:
         await node.sharing.sync()
+
+
+def full_disk() -> AbstractContextManager[Mock]:
+    return patch.object(role_book, "replace_file", side_effect=OSError(errno.ENOSPC, "No space left on device"))
 
 
 @pytest.fixture
@@ -99,6 +106,29 @@ async def test_a_node_that_reaches_no_other_waits_and_then_goes_by_its_disk(pair
     b.clock.time_s += CATCH_UP_MAX_S
     await sync(b)
     assert (b.sharing.is_current, b.users()) == (True, {"ada"})
+
+
+async def test_a_revocation_that_met_a_full_disk_is_saved_when_there_is_room(pair: tuple[Node, Node]) -> None:
+    a, b = pair
+    a.book.write(KEY, None)
+    with full_disk():
+        await sync(a, b, b)
+        assert b.users() == set()
+    await sync(b)
+    with full_disk() as write:
+        await sync(b)
+    b.restart()
+    assert (b.users(), write.call_count) == (set(), 0)
+
+
+async def test_an_unsaved_scope_ends_with_its_namespace(pair: tuple[Node, Node]) -> None:
+    a, b = pair
+    a.book.write(KEY, None)
+    with full_disk():
+        await sync(a, b)
+    a.world.forget("Namespace", object_id("default", ""))
+    await sync(b)
+    assert list(b.folder.iterdir()) == []
 
 
 async def test_bindings_end_with_their_namespace(pair: tuple[Node, Node]) -> None:
