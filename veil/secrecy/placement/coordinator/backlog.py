@@ -12,6 +12,7 @@ from itertools import count
 
 from veil.base.types import Generation, ObjectId, PeerId, ReplicaKey, Shard
 from veil.model.wire.placement.rounds import Exclusion
+from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.outcome import RoundFailure
 from veil.secrecy.placement.coordinator.waiting.credit import Credit
 from veil.secrecy.placement.coordinator.waiting.search import RoomSearch
@@ -276,6 +277,11 @@ class Backlog:
             entry.progress = progress
             entry.optimistic = limit is not None
             entry.search = RoomSearch(draw=entry.search.draw, is_retry=entry.search.is_retry)
+
+    def forget_refusals(self, group: Sequence[BacklogEntry]) -> None:
+        """Has the nodes that refused asked again: a round with sealed marks names no refusal, even of the epoch before."""
+        for entry in group:
+            entry.left_out = {peer: why for peer, why in entry.left_out.items() if why.reason != reasons.REFUSED}
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
         """Lets the next attempt begin now, with the nodes whose exclusion members have disputed."""

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.unit.secrecy.placement.histories.mark_liars import always_refuses
 from tests.unit.secrecy.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.secrecy.placement.simulator.nodes import HISTORIES, NoFaults, seeds
 from tests.unit.secrecy.placement.simulator.rotation import RotatingWorld
@@ -45,6 +46,19 @@ def test_rounds_of_both_epochs_run_side_by_side():
     world = RotatingWorld(1, rotates_s=0.0, replicas=(1,) * 12, faults=NoFaults(lag_s=1.0), quiet_at=6)
     world.run(until_s=60, settled_s=1)
     assert {leaf.epoch for leaf in leaves(world).values()} == {1, 2}
+
+
+@pytest.mark.parametrize("rotates_s", [0.0, 1.0])
+def test_a_refusal_from_before_the_rotation_is_not_told_to_the_new_committee(rotates_s):
+    """The world raises if it is."""
+
+    def refuses(node):
+        if node.number:
+            always_refuses(node)
+
+    world = RotatingWorld(1, rotates_s=rotates_s, nodes=5, customise=refuses, replicas=(1,) * 4, faults=NoFaults(), quiet_at=0)
+    world.run(until_s=60, settled_s=1)
+    assert len(world.nodes[0].live()) == 4
 
 
 @pytest.mark.long(in_ci=True)

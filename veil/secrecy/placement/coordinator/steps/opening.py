@@ -106,6 +106,8 @@ class RoundOpener:
         is_new_attempt = group[0].reach is None
         if is_new_attempt:
             self._reaches.begin(group, workload)
+        if keys.parts.key_epoch.seals_marks:
+            self._state.backlog.forget_refusals(group)
         plan = self._openings.plan(group, keys.parts.key_epoch, workload, self._under_way.holders(workload))
         if plan is NO_NODE_LACKS and group[0].limit is None:
             # Finding that out has cost no round, and a node may be back soon: the pause stays short.
