@@ -338,6 +338,8 @@ class LibP2PMesh:
                 status, reply = await self._answer(PeerId(head.peer), head.protocol, sealed)
         except TimeoutError:
             logger.info("a peer's request for %s was not answered within %.0f s", head.protocol, deadline_s)
+        except VeilError as error:
+            logger.warning("serving %s to a peer failed: %s: %s", head.protocol, error.reason, error.message)
         except Exception as error:
             logger.warning("serving %s to a peer failed: %s", head.protocol, type(error).__name__, exc_info=error)
         self._child.send(Served(call=head.call, status=status), reply)  # type: ignore[arg-type]
