@@ -297,8 +297,8 @@ class InstanceReports:
                 instance, object_of(instance), InstanceStatus(phase="Pending", reason=PLACING, observed_s=int(now_s)), None
             )
 
-    def _show_on_node(self, instance: Obj, status: InstanceStatus) -> None:
-        """Shows a status that the Pod's node has not sent. The Pod stays on that node."""
+    def _show_on_node(self, instance: Obj, status: InstanceStatus, bound: AnyBound | None = None) -> None:
+        """Shows a status that the Pod's node has not sent. The Pod stays on that node, and with ``bound`` keeps its holder."""
         before = instance["status"]
         after = (
             before | plain_status(status, before) | {"containers": carry_over_containers(before.get("containers", []), status)}
@@ -307,7 +307,7 @@ class InstanceReports:
         after["conditions"] = [ready if condition["type"] == "Ready" else condition for condition in before["conditions"]]
         with self._store.batch(hurried=False):
             self.events.note_change(self._store.put(instance | {"status": after}), before, after)
-        self._remember_report(object_of(instance), (instance["spec"]["generation"], instance["spec"]["replica"]), (status, None))
+        self._remember_report(object_of(instance), (instance["spec"]["generation"], instance["spec"]["replica"]), (status, bound))
 
     def _lose_once(self, instance: Obj, pod: Obj, silent_s: float) -> None:
         current = instance.get("status") or {}
@@ -488,6 +488,8 @@ class InstanceReports:
             if coordinates(workload_id):
                 if silent_s > self._lease_s and self._is_stranded(workload_id, obj):
                     self._show_lost(obj, workload_id)
+                elif "deletionTimestamp" in obj["metadata"] and obj.get("status", {}).get("phase") == "Running":
+                    self._show_terminating(obj)
             elif (
                 silent_s > self._silent_s
                 and not self._is_asked_for(workload_id, obj["spec"])
@@ -531,6 +533,13 @@ class InstanceReports:
     def _show_lost(self, instance: Obj, workload_id: ObjectId, message: str = LOST) -> None:
         lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=message, observed_s=int(self._clock.now_s()))
         self._show(instance, workload_id, lost, None)
+
+    def _show_terminating(self, instance: Obj) -> None:
+        """Shows that a removed replica ends. Its coordinator shows no report of it, and keeps its Instance while cut off."""
+        key = replica_of(instance)
+        _, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
+        status = InstanceStatus(phase="Terminating", restarts=instance["status"]["restarts"], observed_s=int(self._clock.now_s()))
+        self._show_on_node(instance, status, bound)
 
     def _is_stranded(self, workload_id: ObjectId, instance: Obj) -> bool:
         """True if the Instance's node has ended it unasked, and no round places it again.

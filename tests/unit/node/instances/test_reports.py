@@ -242,6 +242,22 @@ async def test_a_rollout_does_not_wait_for_a_replica_that_another_coordinator_ha
     assert removed() == ("hello-1-1",)
 
 
+async def test_a_coordinator_does_not_call_running_what_it_has_removed(world: World) -> None:
+    """An Instance whose successor has to wait stays until the coordinator has heard every node."""
+    for replica in (0, 1):
+        world.reports.report(HELLO, FIRST, replica, RUNNING, bound(world.other.peer_id))
+    before = first(world)
+    world.store.put(before | {"metadata": before["metadata"] | {"deletionTimestamp": "2026-01-01T00:00:00Z"}})
+    await asyncio.sleep(SILENT_S + 1)
+    world.reports.drop_unheard(yes, yes)
+    status = first(world)["status"]
+    assert (status["phase"], status["ready"], status["placement"]) == ("Terminating", False, before["status"]["placement"])
+    assert world.reports.last_reports_of(HELLO)[FIRST, 0][1] == bound(world.other.peer_id), "it may need its grace period"
+    assert world.store.get("Instance", "default", "hello-1-1")["status"]["phase"] == "Running"
+    world.reports.report(HELLO, FIRST, 0, RUNNING, bound(world.other.peer_id))
+    assert first(world)["status"]["phase"] == "Running", "another coordinator may want it"
+
+
 @pytest.mark.parametrize(("running", "shown"), [((1, 2), (1, 2)), ((2,), (0, 2))])
 async def test_a_home_node_forgets_a_lost_replica_once_higher_numbers_fill_the_count(
     world: World, running: tuple[int, ...], shown: tuple[int, ...]
