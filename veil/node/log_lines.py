@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from typing import TextIO
 
 from veil.base.bounded_dict import BoundedDict
-from veil.base.output.log_format import Lines
+from veil.base.output.log_format import Lines, shortened, traceback_of
 from veil.base.output.printable import printable_json
 
 TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
@@ -60,12 +60,10 @@ class JsonFormatter(logging.Formatter):
             "time": datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds"),
             "level": record.levelname,
             "logger": record.name,
-            "message": record.getMessage(),
+            "message": shortened(record.getMessage()),
         }
-        if record.exc_info and not record.exc_text:
-            record.exc_text = self.formatException(record.exc_info)
-        if record.exc_text:
-            fields["exception"] = record.exc_text
+        if traceback := traceback_of(record):
+            fields["exception"] = traceback
         return printable_json(json.dumps(fields, ensure_ascii=False))
 
 
@@ -112,12 +110,12 @@ class FloodFilter(logging.Filter):
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__()
         self._clock = clock
-        self._texts = BoundedDict[tuple[str, str], _TextPace](REMEMBERED)
+        self._texts = BoundedDict[tuple[str, int], _TextPace](REMEMBERED)
         self._places = BoundedDict[tuple[str, int], _StatementPace](REMEMBERED)
 
     def filter(self, record: logging.LogRecord) -> bool:
         now_s = self._clock()
-        text = (record.name, record.getMessage())
+        text = (record.name, hash(record.getMessage()))
         place = self._places.setdefault((record.pathname, record.lineno), _StatementPace(now_s))
         self._places.move_to_end((record.pathname, record.lineno))
         is_news = self._texts.setdefault(text, _TextPace()).may_repeat(now_s)
@@ -126,7 +124,7 @@ class FloodFilter(logging.Filter):
             place.left_out += 1
             return False
         if place.left_out:
-            record.msg = f"{text[1]} (and {place.left_out} lines like this one)"
-            record.args = ()
+            # The arguments stay apart, because a later filter removes confidential figures from them.
+            record.msg = f"{record.msg} (and {place.left_out} lines like this one)"
             place.left_out = 0
         return True

@@ -2,12 +2,11 @@
 
 import logging
 import re
-from types import TracebackType
-from typing import Any
 
 from veil.base.output.printable import indented, printable
 
-_ExcInfo = tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None]
+LOG_TEXT_MAX_CHARS = 16_384
+"""A longer message or traceback is cut: an error can quote megabytes that a peer has sent."""
 
 _LEVEL = re.compile(r"[-\d:, ]*\[?([A-Z]+)\b")
 _LEVELS = logging.getLevelNamesMapping() | {"NOTICE": logging.INFO, "ALERT": logging.ERROR}
@@ -21,12 +20,23 @@ def level_of(line: str, default: int) -> int:
     return _LEVELS.get(match[1], default) if match else default
 
 
+def shortened(text: str) -> str:
+    """Returns the text without its middle if it is too long. Its end has the error of a traceback, or a count of lines."""
+    excess = len(text) - LOG_TEXT_MAX_CHARS
+    half = LOG_TEXT_MAX_CHARS // 2
+    return f"{text[:half]} [{excess} characters left out] {text[-half:]}" if excess > 0 else text
+
+
+def traceback_of(record: logging.LogRecord) -> str:
+    """Returns the record's traceback, as a filter has left it; empty if it has none."""
+    return shortened(record.exc_text or (logging.Formatter().formatException(record.exc_info) if record.exc_info else ""))
+
+
 class Lines(logging.Formatter):
     """Formats each record as one line. A traceback is indented below it."""
 
-    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - logging's own name
-        record.message = printable(record.message)
-        return super().formatMessage(record)
-
-    def formatException(self, ei: _ExcInfo | Any) -> str:  # noqa: N802 - the same
-        return "  " + indented(super().formatException(ei))
+    def format(self, record: logging.LogRecord) -> str:
+        record.message = printable(shortened(record.getMessage()))
+        record.asctime = self.formatTime(record, self.datefmt)
+        line = self.formatMessage(record)
+        return f"{line}\n  {indented(traceback)}" if (traceback := traceback_of(record)) else line

@@ -4,12 +4,17 @@ import asyncio
 import json
 import logging
 import sys
+import tracemalloc
 from collections.abc import Iterator
 
 import pytest
 
 from tests.doubles.clocks import HandClock
+from veil.base.output.log_format import LOG_TEXT_MAX_CHARS, Lines
 from veil.errors import MeshUnavailable
+from veil.host.agent.node_log_filter import FigureFilter
+from veil.model.wire.needs import ContainerResources
+from veil.model.wire.objects import Resources
 from veil.node.conditions import faults
 from veil.node.conditions.faults import Faults
 from veil.node.log_lines import BURST, QUIET_S, FloodFilter, JsonFormatter
@@ -80,6 +85,55 @@ def test_ordinary_lines_that_differ_all_come(log: Log) -> None:
     for number in range(200):
         logger.info("round %d bound", number)
     assert len(lines) == 200
+
+
+def test_a_line_that_stands_for_others_has_no_confidential_figure(log: Log, clock: HandClock) -> None:
+    logger, lines, _ = log
+    figures = FigureFilter()
+    figures.learn([Resources(containers={"main": ContainerResources(cpu_milli=1250)})])
+    logger.handlers[0].addFilter(figures)
+    for _ in range(3):
+        logger.warning("it failed: %s", "1250m is too much")
+        clock.time_s += 0.6
+    assert lines == ["it failed: …m is too much", "it failed: …m is too much (and 1 lines like this one)"]
+
+
+def quoting(text: str) -> logging.LogRecord:
+    return logging.LogRecord("veil.x", logging.WARNING, "x.py", 1, "dropped: %s", (text,), None)
+
+
+def test_long_texts_of_a_peer_are_not_remembered() -> None:
+    flood = FloodFilter()
+    tracemalloc.start()
+    for number in range(20):
+        flood.filter(quoting(str(number) * 1_000_000))
+    held_bytes, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert held_bytes < 1_000_000
+
+
+def failing(text: str) -> logging.LogRecord:
+    """Returns a record with a traceback, after the filter that a node has."""
+    record = logging.LogRecord("veil.x", logging.ERROR, "x.py", 1, "failed", (), (ValueError, ValueError(text), None))
+    FigureFilter().filter(record)
+    return record
+
+
+@pytest.mark.parametrize("formatter", [Lines(), JsonFormatter()], ids=["text", "json"])
+def test_a_long_message_or_traceback_loses_its_middle(formatter: logging.Formatter) -> None:
+    longest = "y" * (LOG_TEXT_MAX_CHARS - len("dropped: "))
+    assert longest in formatter.format(quoting(longest))
+    for record in (quoting(longest * 100 + "end"), failing(longest * 100 + "end")):
+        written = formatter.format(record)
+        assert len(written) < LOG_TEXT_MAX_CHARS + 200
+        assert "characters left out] y" in written
+        assert "yend" in written
+
+
+def test_an_error_cannot_forge_a_line_behind_a_filter() -> None:
+    lines = Lines().format(failing("a\nERROR forged \x1b[2J")).splitlines()
+    assert len(lines) == 3
+    assert all(line.startswith("  ") and line.isprintable() for line in lines[1:])
 
 
 def test_json_is_one_object_a_line_with_the_traceback() -> None:
