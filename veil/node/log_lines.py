@@ -20,6 +20,9 @@ TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 
 PRIORITIES = {logging.CRITICAL: 2, logging.ERROR: 3, logging.WARNING: 4, logging.INFO: 6, logging.NOTSET: 7}
 
+JOURNAL_LINE_MAX_CHARS = 12_000
+"""The journal splits a line at 48 KiB, and reads a priority from what follows (``LineMax`` in journald.conf(5))."""
+
 AGAIN_S = 1.0
 AGAIN_MAX_S = 60.0
 QUIET_S = 10.0
@@ -49,7 +52,13 @@ class JournalHandler(logging.StreamHandler[TextIO]):
 
     def format(self, record: logging.LogRecord) -> str:
         priority = next(priority for level, priority in PRIORITIES.items() if record.levelno >= level)
-        return "\n".join(f"<{priority}>{line}" for line in super().format(record).split("\n"))
+        return "\n".join(f"<{priority}>{piece}" for line in super().format(record).split("\n") for piece in _pieces(line))
+
+
+def _pieces(line: str) -> list[str]:
+    """Splits a long line, and indents all pieces but the first."""
+    rest = range(JOURNAL_LINE_MAX_CHARS, len(line), JOURNAL_LINE_MAX_CHARS)
+    return [line[:JOURNAL_LINE_MAX_CHARS], *(f"  {line[start : start + JOURNAL_LINE_MAX_CHARS]}" for start in rest)]
 
 
 class JsonFormatter(logging.Formatter):

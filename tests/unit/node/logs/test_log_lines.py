@@ -17,7 +17,7 @@ from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Resources
 from veil.node.conditions import faults
 from veil.node.conditions.faults import Faults
-from veil.node.log_lines import BURST, QUIET_S, FloodFilter, JsonFormatter
+from veil.node.log_lines import BURST, QUIET_S, FloodFilter, JournalHandler, JsonFormatter
 
 
 @pytest.fixture
@@ -134,6 +134,17 @@ def test_an_error_cannot_forge_a_line_behind_a_filter() -> None:
     lines = Lines().format(failing("a\nERROR forged \x1b[2J")).splitlines()
     assert len(lines) == 3
     assert all(line.startswith("  ") and line.isprintable() for line in lines[1:])
+
+
+@pytest.mark.parametrize("character", ["\U0001f600", "\U000e0041"], ids=["four bytes", "escaped"])
+def test_the_journal_has_no_line_to_split(character: str) -> None:
+    handler = JournalHandler()
+    handler.setFormatter(Lines())
+    record = quoting(character * 15_000)
+    first_line, *others = handler.format(record).split("\n")
+    assert max(len(line.encode()) for line in (first_line, *others)) < 48 * 1024
+    assert first_line + "".join(line[len("<4>  ") :] for line in others) == f"<4>{Lines().format(record)}"
+    assert {line[: len("<4>  ")] for line in others} == {"<4>  "}
 
 
 def test_json_is_one_object_a_line_with_the_traceback() -> None:
