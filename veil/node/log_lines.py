@@ -20,7 +20,7 @@ TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 
 PRIORITIES = {logging.CRITICAL: 2, logging.ERROR: 3, logging.WARNING: 4, logging.INFO: 6, logging.NOTSET: 7}
 
-JOURNAL_LINE_MAX_CHARS = 12_000
+JOURNAL_LINE_MAX_BYTES = 48_000
 """The journal splits a line at 48 KiB, and reads a priority from what follows (``LineMax`` in journald.conf(5))."""
 
 AGAIN_S = 1.0
@@ -56,9 +56,11 @@ class JournalHandler(logging.StreamHandler[TextIO]):
 
 
 def _pieces(line: str) -> list[str]:
-    """Splits a long line, and indents all pieces but the first."""
-    rest = range(JOURNAL_LINE_MAX_CHARS, len(line), JOURNAL_LINE_MAX_CHARS)
-    return [line[:JOURNAL_LINE_MAX_CHARS], *(f"  {line[start : start + JOURNAL_LINE_MAX_CHARS]}" for start in rest)]
+    """Splits a line that the journal would split, and indents all pieces but the first."""
+    if len(line.encode(errors="backslashreplace")) <= JOURNAL_LINE_MAX_BYTES:
+        return [line]
+    step = JOURNAL_LINE_MAX_BYTES // 4  # a character has at most four bytes
+    return [line[:step], *(f"  {line[start : start + step]}" for start in range(step, len(line), step))]
 
 
 class JsonFormatter(logging.Formatter):

@@ -147,6 +147,12 @@ def test_the_journal_has_no_line_to_split(character: str) -> None:
     assert {line[: len("<4>  ")] for line in others} == {"<4>  "}
 
 
+def test_a_long_json_record_that_fits_the_journal_stays_whole() -> None:
+    handler = JournalHandler()
+    handler.setFormatter(JsonFormatter())
+    assert json.loads(handler.format(quoting("y" * 15_000)).removeprefix("<4>"))["message"].endswith("y" * 15_000)
+
+
 def test_json_is_one_object_a_line_with_the_traceback() -> None:
     try:
         raise KeyError("config")
