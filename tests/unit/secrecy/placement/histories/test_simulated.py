@@ -69,6 +69,10 @@ def test_confidential_workloads_in_a_hostile_world():
         World(seed, confidential=True).run()
 
 
+def test_a_renewal_that_arrives_after_its_stop_and_a_restart_is_no_second_run():
+    World(983990360, confidential=True).run()
+
+
 @pytest.mark.long(in_ci=True)
 def test_a_gate_that_misses_a_reorg_is_found_out(monkeypatch):
     def undo_all_appends():

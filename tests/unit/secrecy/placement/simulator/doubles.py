@@ -302,6 +302,8 @@ class Reports:
         self.ended_claims = EndedClaims()
         self.shown, self.ended, self.history = {}, [], []
         self.holders, self.details, self.restarts = {}, {}, []
+        self.is_record_old = False
+        """True for a record that was sent before this node's start, which has forgotten the newer ones."""
 
     def report(self, object_id, generation, replica, status, bound=None):
         self.shown[object_id, generation, replica] = (status, bound)
@@ -309,7 +311,9 @@ class Reports:
         self.restarts.append(status.restarts)
 
     def report_held(self, holder, status, details):
-        assert not self.ended_claims.has(holder.bound.leaf), "a node runs a replica again that it has reported as stopped"
+        if self.ended_claims.has(holder.bound.leaf):
+            assert self.is_record_old, "a node runs a replica again that it has reported as stopped"
+            return  # as on a node, an ended claim gets nothing
         self.holders[holder.key], self.details[holder.key] = holder.peer, details
         self.report(*holder.key, status, holder.bound)
 

@@ -481,6 +481,7 @@ class World:
     def renew(self, receiver, node, life, effect, entry, sent):
         if receiver.core is None:
             return
+        receiver.reports.is_record_old = sent < receiver.up_since
         (ack,), effects = receiver.core.receive_status(node.peer, [entry])
         self.perform(receiver, effects)
         if not self.chance(self.faults.lose):
