@@ -172,7 +172,8 @@ soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a f
 
 # pytest would keep every line that the nodes log: 0.6 MB for each history. A failure's seed replays it with its log.
 soak-rounds: setup ## tens of thousands of histories of placement rounds, in virtual time (hours; SEED= replays, HISTORIES=300 gives a tenth)
-	@$(FRESH) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 --log-level CRITICAL \
+	@$(FRESH) PYTHONHASHSEED=$$((SEED % 2**32)) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} \
+		nice $(PYTEST) -s --timeout 0 --log-level CRITICAL \
 		tests/unit/secrecy/placement/histories/test_simulated.py tests/unit/secrecy/placement/histories/test_liars.py \
 		tests/unit/secrecy/placement/histories/test_bindings.py tests/unit/secrecy/placement/histories/test_marks.py tests/unit/secrecy/placement/histories/test_rotation.py \
 		tests/unit/secrecy/placement/histories/test_groups.py tests/unit/secrecy/placement/histories/test_trials.py tests/unit/secrecy/placement/histories/test_apart.py \
