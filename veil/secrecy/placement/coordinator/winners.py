@@ -9,7 +9,7 @@ gets them one by one.
 from collections.abc import Callable
 
 from veil.base.types import ObjectId, PeerId, ReplicaKey, Shard
-from veil.model.wire.placement.rounds import AnyBound
+from veil.model.wire.placement.rounds import AnyBound, Leaf
 from veil.secrecy.placement import reasons
 from veil.secrecy.placement.coordinator.leases import Lease, LeaseTable
 from veil.secrecy.placement.coordinator.outcome import Accepted
@@ -26,7 +26,7 @@ class Winners:
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
         self._leases = leases
-        self._proofs: dict[ReplicaKey, WinnerProof] = {}
+        self._proofs: dict[ReplicaKey, tuple[Leaf, WinnerProof]] = {}
         self._to_prompt: list[Lease] = []
         self._due_s = 0.0
         self._key_requests: set[tuple[PeerId, bytes, bytes]] = set()
@@ -34,7 +34,7 @@ class Winners:
 
     def notify(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
         if accepted.proof is not None:
-            self._proofs[key] = accepted.proof
+            self._proofs[key] = (bound.leaf, accepted.proof)
         return self._send_proof(bound, accepted.proof)
 
     def forget(self, key: ReplicaKey) -> None:
@@ -43,7 +43,7 @@ class Winners:
 
     def forget_unheld(self) -> None:
         """Forgets the winners whose leases have ended without an answer."""
-        self._proofs = {key: proof for key, proof in self._proofs.items() if self._leases.has_holder(key)}
+        self._proofs = {key: kept for key, kept in self._proofs.items() if self._leases.has_holder(key)}
 
     def note_retired(self, key: ReplicaKey) -> None:
         """Notes that a replica is to stop. The holder of a deleted workload reads that on the chain, and needs no prompt."""
@@ -71,11 +71,17 @@ class Winners:
         self._key_requests.clear()
         effects: Effects = []
         for key, lease in self._leases.unsettled().items():
-            waits = lease.status.reason == reasons.WAITING_FOR_KEY and key in self._proofs
+            proof = self._proof_for(key, lease.bound.leaf)
+            waits = lease.status.reason == reasons.WAITING_FOR_KEY and proof is not None
             waits = waits or (lease.status.reason == reasons.WAITING_FOR_HOLDER and self.local.standby.log_may_lack())
             if (waits or not lease.renewed) and is_acting(shard_of(key.object_id)):
-                effects += self._send_proof(lease.bound, self._proofs.get(key))
+                effects += self._send_proof(lease.bound, proof)
         return effects
+
+    def _proof_for(self, key: ReplicaKey, leaf: Leaf) -> WinnerProof | None:
+        """Returns the proof that was kept for this very leaf. Another coordinator's leaf may have the lease by now."""
+        kept_for, proof = self._proofs.get(key, (None, None))
+        return proof if kept_for == leaf else None
 
     def _send_proof(self, bound: AnyBound, proof: WinnerProof | None) -> Effects:
         """Sends the proof to the winner; for a confidential workload also its template's key.

@@ -141,6 +141,10 @@ def test_a_confidential_workload_is_handed_over():
         World(seed, drained=DRAINED, confidential=True).run()
 
 
+def test_a_coordinator_does_not_show_its_winners_mark_for_the_winner_of_another():
+    World(983990484, drained=DRAINED, confidential=True).run()
+
+
 def believes_its_append(node):
     """Takes its append for the word that nobody else holds the replica, as if no holder had been left."""
     reserved = node.core.holdings.add_reservation
