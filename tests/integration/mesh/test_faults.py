@@ -1,6 +1,7 @@
 """Processes that are killed, and what the others see of it."""
 
 import asyncio
+import base64
 import os
 import signal
 import sys
@@ -86,6 +87,8 @@ async def test_what_a_node_asks_while_its_own_meshd_starts_is_answered(tmp_path,
 
 
 async def test_meshd_ends_with_its_parent(tmp_path, loopback):
+    identity = Identity.generate()
+    identity.save(tmp_path / "key")
     script = textwrap.dedent(
         f"""
         import asyncio, sys
@@ -96,8 +99,8 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
         from veil.secrecy.access.table import MESH_REQUESTS
 
         async def main():
-            blobs = Path({str(tmp_path)!r}) / "blobs"
-            mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=blobs)
+            folder = Path({str(tmp_path)!r})
+            mesh = LibP2PMesh(Identity.load(folder / "key"), ClusterId(bytes(32)), requests=MESH_REQUESTS, blobs=folder / "blobs")
             await mesh.start()
             print(mesh.pid, flush=True)
             await asyncio.sleep(60)
@@ -110,7 +113,8 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
     pid = int(await asyncio.wait_for(parent.stdout.readline(), 30))
     arguments = Path(f"/proc/{pid}/cmdline").read_bytes() + Path(f"/proc/{pid}/environ").read_bytes()
     assert b"meshd" in arguments
-    assert b"seed" not in arguments.lower()
+    key = identity.seed.reveal()
+    assert not any(form in arguments for form in (key, key.hex().encode(), base64.b64encode(key))), "others can read its key"
     parent.kill()
     await parent.wait()
     await loopback.until(lambda: not Path(f"/proc/{pid}").exists() or " Z " in Path(f"/proc/{pid}/stat").read_text(), timeout_s=5)
