@@ -7,6 +7,7 @@ from veil.errors import ManifestInvalid
 from veil.features.gitops.fetch.address import Remote
 from veil.features.gitops.fetch.fetchd import BuildScope
 from veil.features.gitops.fetch.remote import Ref, resolve
+from veil.features.gitops.render.programs import RenderPrograms
 
 WEB = """\
 apiVersion: apps/v1
@@ -29,6 +30,7 @@ async def test_a_kustomization_is_built_and_a_broken_one_is_told(work: Work, ses
     assert (built.file, built.line, built.obj["metadata"]) == ("base/web.yaml", 1, {"name": "web", "namespace": "shop"})
     assert built.obj["spec"]["template"]["containers"][0]["image"] == "veil.dev/busybox:2"
     work.text("live/kustomization.yaml", "resources: [../base]\nvars: [{name: x}]\n")
+    work.text("base/kustomization.yaml", "resources: [web.yaml]\n")
     work.text("base/web.yaml", workload("web").replace("kind", "   kind"))
     work.push()
     resolved = await resolve(remote, Ref(branch="main"), session=session)
@@ -47,4 +49,5 @@ async def test_kubernetes_own_kinds_are_built_and_needless_ones_counted(work: Wo
     answer = await fetched(remote, resolved, scope=BuildScope(path="live", namespace="shop"))
     [built] = answer.objects
     assert (built.obj["kind"], built.obj["metadata"]["name"], built.file) == ("Workload", "big-web", "live/web.yaml")
-    assert answer.left_out == ["live/web.yaml:11: kind: ServiceAccount big-web is left out: containers get no token for an API"]
+    place = "live/web.yaml" if RenderPrograms().has("kustomize") else "live/web.yaml:11"  # its output has no lines
+    assert answer.left_out == [f"{place}: kind: ServiceAccount big-web is left out: containers get no token for an API"]
