@@ -250,6 +250,11 @@ def test_nobody_is_made_silent(monkeypatch, looks, match):
         world(None)(seed).run(until_s=25, must_settle=False)
 
 
+def test_a_commitment_that_is_replayed_before_the_search_is_no_answer_to_it(monkeypatch):
+    ignores(monkeypatch, looks=False)
+    World(983990321, evil=EVIL, replicas=(2, 1) * 3).run(until_s=25, must_settle=False)
+
+
 @pytest.mark.long(in_ci=True)
 def test_a_node_that_its_coordinator_cannot_hear_is_heard_by_way_of_others():
     """From node 3 to node 1 nothing gets through; it still gets replicas of the workloads that node 1 places."""

@@ -14,7 +14,6 @@ from veil.errors import Untrusted
 from veil.model.wire.codec import encode, sha256
 from veil.model.wire.placement.rounds import (
     Commit,
-    DrawnOpen,
     MissingContents,
     Offer,
     Passed,
@@ -191,13 +190,12 @@ class Watch:
                 self._begin_search(receiver, opened_of(message.open), set(message.peers))
 
     def _begin_search(self, member, opened, peers):
-        """Where coordinators pick the names, a commitment from before may be to another round of this name."""
+        """A commitment from before is no answer: a member keeps none that it did not ask for, such as one that is replayed."""
         if (member.number, member.life, opened.round) in self.searched:
             return
         self.searched[member.number, member.life, opened.round] = (self.world.now, peers)
-        if not isinstance(opened, DrawnOpen):
-            for peer in peers:
-                self.committed.pop((member.number, member.life, peer, opened.round), None)
+        for peer in peers:
+            self.committed.pop((member.number, member.life, peer, opened.round), None)
 
 
 def request_of(node, result):
