@@ -255,6 +255,11 @@ def test_a_commitment_that_is_replayed_before_the_search_is_no_answer_to_it(monk
     World(983990321, evil=EVIL, replicas=(2, 1) * 3).run(until_s=25, must_settle=False)
 
 
+def test_a_renewal_that_its_stop_has_overtaken_is_no_second_run(monkeypatch):
+    ignores(monkeypatch, looks=True)
+    World(983990321, evil=EVIL, replicas=(2, 1) * 3).run(until_s=25, must_settle=False)
+
+
 @pytest.mark.long(in_ci=True)
 def test_a_node_that_its_coordinator_cannot_hear_is_heard_by_way_of_others():
     """From node 3 to node 1 nothing gets through; it still gets replicas of the workloads that node 1 places."""

@@ -14,11 +14,10 @@ from veil.model.rollout.strategy import Strategy
 from veil.model.wire import compatibility
 from veil.model.wire.needs import ContainerResources
 from veil.model.wire.objects import Resources, encode_envelope, namespace_id, object_id, read_envelope
-from veil.model.wire.placement.rounds import ContentKeyShare, Open, Renew
+from veil.model.wire.placement.rounds import ContentKeyShare, Open
 from veil.model.wire.sealed import new_content_key
 from veil.secrecy.objects.sealing import Homes, demand_of, seal_piece
 from veil.secrecy.placement.ports import Asker
-from veil.secrecy.placement.reasons import STOPPED
 from veil.secrecy.placement.rules.policies import OWNER
 from veil.secrecy.placement.rules.ranking import shard_of
 
@@ -64,13 +63,6 @@ class HomeWorld(LendingWorld):
         if not self.has_keys:
             node.parts, local.epoch, node.view.epoch = local.epoch, None, None
             node.watch_decryptor = lambda local: None
-
-    def renew(self, receiver, node, life, effect, entry, sent):
-        """Drops a record that its replica's end has overtaken. A node ignores it, and the double takes it for a restart."""
-        report = effect.record.report
-        is_over = isinstance(report, Renew) and node.journal.bindings.get(*effect.key) is None
-        if not (is_over and report.status.reason != STOPPED and receiver.reports.ended_claims.has(report.bound.leaf)):
-            super().renew(receiver, node, life, effect, entry, sent)
 
     def asker(self, workload):
         assert namespace_of(workload) == namespace_id(NAMESPACE)

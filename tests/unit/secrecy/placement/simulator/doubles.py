@@ -303,7 +303,7 @@ class Reports:
         self.shown, self.ended, self.history = {}, [], []
         self.holders, self.details, self.restarts = {}, {}, []
         self.is_record_old = False
-        """True for a record that was sent before this node's start, which has forgotten the newer ones."""
+        """True for a record that was made before its replica's stop, and that the stop has overtaken."""
 
     def report(self, object_id, generation, replica, status, bound=None):
         self.shown[object_id, generation, replica] = (status, bound)

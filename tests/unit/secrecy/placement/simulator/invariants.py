@@ -17,6 +17,7 @@ from veil.model.wire.placement.rounds import (
     MissingContents,
     Offer,
     Passed,
+    Renew,
     Telemetry,
     Withheld,
     transcript_root,
@@ -53,6 +54,8 @@ class Watch:
         """When a member got whose telemetry for which round, in which of its lives."""
         self.committed, self.searched = {}, {}
         """When a candidate's commitment came to a member itself, and when whose it was told to look for."""
+        self.stopped = {}
+        """By leaf, the record's number of the first stop that has arrived anywhere."""
         self.named = {}
         """When it said itself that it does not decide with that node."""
         self.offers = {}
@@ -188,6 +191,15 @@ class Watch:
                 self.committed.setdefault((*of, message.round), self.world.now)
             elif isinstance(message, MissingContents) and message.what == "commitments":
                 self._begin_search(receiver, opened_of(message.open), set(message.peers))
+
+    def is_before_stop(self, record):
+        """Called for every status record that arrives. True if its holder made it before a stop of the same leaf."""
+        report = record.report
+        if not isinstance(report, Renew):
+            return False
+        if report.status.reason == reasons.STOPPED:
+            self.stopped.setdefault(report.bound.leaf, record.number)
+        return record.number < self.stopped.get(report.bound.leaf, 0)
 
     def _begin_search(self, member, opened, peers):
         """A commitment from before is no answer: a member keeps none that it did not ask for, such as one that is replayed."""

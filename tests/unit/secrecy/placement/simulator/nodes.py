@@ -209,7 +209,6 @@ class Node:
         self.journal = MemoryJournal()
         self.pads = MemoryPads()
         self.core = None
-        self.up_since = 0.0
         self.confirmed = {}
         self.fetching = {}
         self.reports = Reports()
@@ -222,7 +221,6 @@ class Node:
         world = self.world
         self.life += 1
         dice = Dice(f"{world.seed} {self.number} {self.life}")
-        self.up_since = world.now
         self.capacity = SimpleCapacity(world.clock, world.capacity)
         self.view = LaggingView(world.chain, world.peers, world.key_epoch)
         self.view.home_peers = {w.id: (world.nodes[0].peer,) for w in world.workloads} if world.nodes else {}

@@ -181,7 +181,11 @@ class World:
         settled_since = None
         while self.queue:
             self.clock.time_s, _, action, arguments = heapq.heappop(self.queue)
-            action(*arguments)
+            try:
+                action(*arguments)
+            except Exception as error:
+                error.add_note(f"in the history of seed {self.seed}")
+                raise
             if self.moved:
                 self.check()
             if action == self.second and self.quiet and self.all_back:
@@ -481,7 +485,7 @@ class World:
     def renew(self, receiver, node, life, effect, entry, sent):
         if receiver.core is None:
             return
-        receiver.reports.is_record_old = sent < receiver.up_since
+        receiver.reports.is_record_old = self.watch.is_before_stop(effect.record)
         (ack,), effects = receiver.core.receive_status(node.peer, [entry])
         self.perform(receiver, effects)
         if not self.chance(self.faults.lose):
