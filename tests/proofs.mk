@@ -47,7 +47,8 @@ test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVi
 test-install: setup .setup/oidc ## the wheel in fresh environments: what it takes, a member that evaluates, and a node without Concrete (a quarter of an hour)
 	@$(PYTEST) -s tests/install
 
-test-processors: setup .setup/arm64 ## one digest under QEMU's Haswell, EPYC and Neoverse; an emulated arm64 node joins, takes a seat and wins a replica (a quarter of an hour, on an idle machine; root)
+test-processors: setup .setup/arm64 ## one digest under QEMU's Haswell, EPYC and Neoverse; an emulated arm64 node joins, takes a seat and wins a replica; the arm64 package builds and runs (half an hour, on an idle machine; root)
+	@$(MAKE) --no-print-directory package ARCH=arm64
 	@$(PYTEST) -s tests/processors
 
 test-interop: setup .setup/interop ## js-libp2p joins, pings and asks, both ways; Hardhat's node is a chain (350 MB from npm)

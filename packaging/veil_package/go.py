@@ -26,6 +26,7 @@ class GoProgram:
     folder: str
     version_variable: str = ""
     """The program reports its version only if the linker sets this variable."""
+    tags: str = ""
 
 
 def modules_in(program: Path) -> set[Component]:
@@ -40,6 +41,7 @@ def modules_in(program: Path) -> set[Component]:
 def compile_program(build: Build, program: GoProgram, architecture: Architecture) -> Path:
     """Returns a folder that has the program in bin/, and the licences of all modules in it."""
     module, settings = program.module, _SETTINGS | {"GOARCH": architecture.name}
+    options = (*_OPTIONS, f"-tags={program.tags}")
 
     def make(folder: Path) -> None:
         download = json.loads(run("go", "mod", "download", "-json", f"{module.path}@{module.version}", env=settings))
@@ -47,10 +49,10 @@ def compile_program(build: Build, program: GoProgram, architecture: Architecture
             sys.exit(f"{module.path} {module.version} has the checksum {download['Sum']}, and Veil expects {module.checksum}")
         source, target = Path(download["Dir"]), folder / "bin" / program.name
         version = f" -X {program.version_variable}={module.version}" if program.version_variable else ""
-        run("go", "build", *_OPTIONS, f"-ldflags=-s -w{version}", "-o", target, program.folder, cwd=source, env=settings)
+        run("go", "build", *options, f"-ldflags=-s -w{version}", "-o", target, program.folder, cwd=source, env=settings)
 
         row = "{{with .Module}}{{with or .Replace .}}{{.Path}}\t{{.Version}}\t{{.Dir}}{{end}}{{end}}"
-        rows = set(run("go", "list", *_OPTIONS, "-deps", "-f", row, program.folder, cwd=source, env=settings).splitlines())
+        rows = set(run("go", "list", *options, "-deps", "-f", row, program.folder, cwd=source, env=settings).splitlines())
         rows.add(f"stdlib\t{RELEASE}\t{run('go', 'env', 'GOROOT', env=settings).strip()}")
         for name, version, directory in (row.split("\t") for row in rows):
             component = Component("golang", name, version or module.version)

@@ -25,7 +25,10 @@ TOOLS = (
         "helm.sh/helm/v4/internal/version.version",
     ),
     GoProgram(
-        "sops", GoModule("github.com/getsops/sops/v3", "v3.13.1", "h1:Ut+4QWrDD5yrbcPwXsc+w5WQozqg6KaPH6vRF8NVH1Y="), "./cmd/sops"
+        "sops",
+        GoModule("github.com/getsops/sops/v3", "v3.13.1", "h1:Ut+4QWrDD5yrbcPwXsc+w5WQozqg6KaPH6vRF8NVH1Y="),
+        "./cmd/sops",
+        tags="http2legacy",  # without it, its x/net 0.54 lacks a name under Go 1.27 that its gRPC needs
     ),
     GoProgram(
         "cosign",

@@ -6,6 +6,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 PYTHON = ROOT / ".setup/arm64/venv/bin/python"
+DEBIAN = ROOT / ".setup/arm64/root"
 
 
 def environment() -> dict[str, str]:
