@@ -16,6 +16,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(600)]
 ELF_MAGIC = b"\x7fELF"
 ELF_ARM64 = 183
 MODULES = chain.PINNED | {tool.name: tool.module for tool in TOOLS}
+MISREPORTED = {"v0.40.1": "0.39.0"}
+"""This release of CometBFT has an older number in its source."""
 
 
 @pytest.fixture(scope="module")
@@ -47,4 +49,5 @@ def test_its_python_runs_veil(tree: Path) -> None:
 def test_a_program_runs_and_has_the_pinned_version(tree: Path, name: str) -> None:
     (program,) = tree.glob(f"libexec/veil/**/{name}")
     words = ("--disable-version-check", "--version") if name == "sops" else ("version",)
-    assert MODULES[name].version.removeprefix("v") in emulated(program, *words)
+    version = MODULES[name].version
+    assert MISREPORTED.get(version, version.removeprefix("v")) in emulated(program, *words)
