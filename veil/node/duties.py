@@ -73,11 +73,14 @@ class Duties:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
         self._retries: dict[str, asyncio.TimerHandle] = {}
+        placement = parts.replicas.placement
         self.idling = Idling(
-            parts.local.clock, has_replicas=lambda: bool(parts.replicas.placement.bindings()), wake=self._wake_slowed
+            parts.local.clock,
+            statuses=lambda: (placement.status_of(binding.key) for binding in placement.bindings()),
+            wake=self._wake_slowed,
         )
         follow = partial(ChangedWorkloads, parts.state.store, parts.state.view, parts.local.clock)
-        self._placement_changes = follow(parts.replicas.placement.acting_shards)
+        self._placement_changes = follow(placement.acting_shards)
         self._foreign_changes = follow(self._shown_scope)
         self._shown_changes = follow(self._shown_scope)
         self._acting_changes = follow(parts.state.mesh.members)

@@ -22,7 +22,7 @@ REST_MAX_S = 1.0
 objects, and on a machine that has more urgent work."""
 
 IDLE_S = 10.0
-"""The period of a loop that only looks after this node's replicas, while it has none."""
+"""The period of a loop that only looks after this node's replicas, while none of them is unfinished."""
 
 Work = Callable[[], Awaitable[None]]
 

@@ -1,25 +1,29 @@
-"""A node is *idle* once it has had no replicas and no change of a condition for a while. Some of its loops then slow down."""
+"""A node is *idle* if it has no unfinished replica, and no condition has changed for a while. Some loops then slow down."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from veil.base.types import Clock
+from veil.model.wire.placement.rounds import InstanceStatus
 
 IDLE_AFTER_S = 30.0
 
 
 class Idling:
-    """``wake`` runs the slowed loops at once."""
+    """``statuses`` gives the status of each replica here, or None if it has none yet. ``wake`` runs the slowed loops at once."""
 
-    def __init__(self, clock: Clock, *, has_replicas: Callable[[], bool], wake: Callable[[], None]) -> None:
+    def __init__(
+        self, clock: Clock, *, statuses: Callable[[], Iterable[InstanceStatus | None]], wake: Callable[[], None]
+    ) -> None:
         self._clock = clock
-        self._has_replicas = has_replicas
+        self._statuses = statuses
         self._wake = wake
         self._calm_from_s = clock.monotonic_s() + IDLE_AFTER_S
 
     def least_period_s(self, idle_s: float) -> float:
         """Returns ``idle_s`` while the node is idle, and 0 otherwise."""
-        is_idle = idle_s and self._clock.monotonic_s() >= self._calm_from_s and not self._has_replicas()
-        return idle_s if is_idle else 0.0
+        if not idle_s or self._clock.monotonic_s() < self._calm_from_s:
+            return 0.0
+        return idle_s if all(status is not None and status.has_ended for status in self._statuses()) else 0.0
 
     def note_change(self) -> None:
         """Notes that a replica has come or gone, or that a condition has changed."""

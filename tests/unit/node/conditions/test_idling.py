@@ -2,10 +2,14 @@
 
 import asyncio
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
+
+import pytest
 
 from bench.made_up import in_virtual_time, made_up_cluster
 from tests.doubles.clocks import HandClock
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.conditions.idling import IDLE_AFTER_S, Idling
 from veil.node.duties import HEALTH_S, IDLE_HEALTH_S
 
@@ -35,8 +39,21 @@ def test_the_health_loop_slows_down_only_while_the_node_is_idle(tmp_path: Path) 
     in_virtual_time(story())
 
 
-def test_a_node_with_a_replica_is_never_idle() -> None:
+@pytest.mark.parametrize(
+    ("phases", "is_idle"),
+    [
+        ([], True),
+        (["Succeeded", "Failed"], True),
+        (["Succeeded", "Running"], False),
+        (["Failed", "Pending"], False),
+        (["Terminating"], False),
+        (["Succeeded", None], False),
+    ],
+)
+def test_a_node_is_idle_only_without_unfinished_replicas(phases: list[Any], *, is_idle: bool) -> None:
     clock = HandClock()
-    idling = Idling(clock, has_replicas=lambda: True, wake=lambda: None)
-    clock.time_s += 2 * IDLE_AFTER_S
+    statuses = [InstanceStatus(phase=phase) if phase else None for phase in phases]
+    idling = Idling(clock, statuses=lambda: statuses, wake=lambda: None)
     assert idling.least_period_s(IDLE_HEALTH_S) == 0
+    clock.time_s += 2 * IDLE_AFTER_S
+    assert idling.least_period_s(IDLE_HEALTH_S) == (IDLE_HEALTH_S if is_idle else 0)
