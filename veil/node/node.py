@@ -151,6 +151,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     channel.follow_policy()
     placement.subscribe_bindings(partial(wake, *WOKEN_BY_BINDINGS))
     placement.subscribe_bindings(duties.idling.note_change)
+    placement.subscribe_statuses(duties.idling.note_change)
     placement.subscribe_coordination(on_coordination_change)
     await duties.sync_draining()
     await placement.start()

@@ -26,7 +26,7 @@ class Idling:
         return idle_s if all(status is not None and status.has_ended for status in self._statuses()) else 0.0
 
     def note_change(self) -> None:
-        """Notes that a replica has come or gone, or that a condition has changed."""
+        """Notes that a replica has come or gone, or that its status or a condition has changed."""
         now_s = self._clock.monotonic_s()
         if now_s >= self._calm_from_s:
             self._wake()

@@ -80,6 +80,7 @@ def make_protocols(
             identity=identity,
             mesh=mesh,
             sessions=present,
+            status_of=placement.status_of,
             access=access,
             holders=state.reports.holders,
             random=local.random,

@@ -21,7 +21,7 @@ from veil.base.types import Generation, NamespaceId, Obj, ObjectId, PeerId, Rand
 from veil.client.answers import error_of_class
 from veil.cluster.mesh.ports import Mesh
 from veil.cluster.mesh.serving import CheckedHandler, RefusalReply
-from veil.errors import DeadlineExceeded, Forbidden, InvalidInput, LimitExceeded, MeshUnavailable, NotFound, VeilError
+from veil.errors import Conflict, DeadlineExceeded, Forbidden, InvalidInput, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.host.agent.ports import SessionSource
 from veil.host.runtime.ports import ExecSession
 from veil.model.wire.codec import Message, decode, decode_one_of, encode
@@ -39,6 +39,7 @@ from veil.model.wire.peers.execs import (
     PortOpen,
     RestartOne,
 )
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import replica_of
 from veil.node.peers.shares import MemberSlots
@@ -93,6 +94,7 @@ class MeshExecs:
         identity: Identity,
         mesh: Mesh,
         sessions: SessionSource,
+        status_of: Callable[[ReplicaKey], InstanceStatus | None],
         access: Access,
         holders: Holders,
         random: Random,
@@ -102,6 +104,7 @@ class MeshExecs:
         self._identity = identity
         self._mesh = mesh
         self._sessions = sessions
+        self._status_of = status_of
         self._access = access
         self._holders = holders
         self._random = random
@@ -153,11 +156,11 @@ class MeshExecs:
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
-        """Restarts the Instance. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
+        """Restarts the Instance. Raises NotFound while it is placed nowhere, Conflict if it has ended, Forbidden, Unavailable."""
         peer = await self._host_of(instance, RESTART)
         key = replica_of(instance)
         if peer == self._identity.peer_id:
-            return self._sessions.restart(key, grace_s=grace_s)
+            return self._restart_here(key, grace_s)
         question = RestartOne(
             session=self._random.bytes(16),
             object_id=key.object_id,
@@ -167,6 +170,12 @@ class MeshExecs:
         )
         await _ask_for_change(self._mesh, peer, RESTART, _with_user(question, user))
         return _RemoteSession(self._mesh, peer, question.session)
+
+    def _restart_here(self, key: ReplicaKey, grace_s: int | None) -> ExecSession:
+        """Refuses a finished replica, whatever the asking node knows of it: its room may belong to another by now."""
+        if (status := self._status_of(key)) is not None and status.has_ended:
+            raise Conflict("the Pod has finished permanently", hint="`veil rollout restart` runs its whole workload again")
+        return self._sessions.restart(key, grace_s=grace_s)
 
     async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
         """Has the Instance's holder start a further container. Raises as :meth:`open_exec` does."""
@@ -236,7 +245,7 @@ class MeshExecs:
         self._note(peer, key, "restart", user)
 
         async def begin() -> ExecSession:
-            return self._sessions.restart(key, grace_s=question.grace_s)
+            return self._restart_here(key, question.grace_s)
 
         return await self._register(question.session, peer, key, begin())
 

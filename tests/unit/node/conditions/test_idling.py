@@ -1,4 +1,4 @@
-"""An idle node looks at its conditions less often, until one changes or a replica comes."""
+"""An idle node looks at its conditions less often, until one changes or a replica does."""
 
 import asyncio
 from pathlib import Path
@@ -9,6 +9,8 @@ import pytest
 
 from bench.made_up import in_virtual_time, made_up_cluster
 from tests.doubles.clocks import HandClock
+from tests.unit.node.world import HELLO
+from veil.base.types import Generation, ReplicaKey
 from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.conditions.idling import IDLE_AFTER_S, Idling
 from veil.node.duties import HEALTH_S, IDLE_HEALTH_S
@@ -34,6 +36,9 @@ def test_the_health_loop_slows_down_only_while_the_node_is_idle(tmp_path: Path) 
             assert await period_after(IDLE_HEALTH_S + 1) == HEALTH_S
             assert await period_after(IDLE_AFTER_S) == IDLE_HEALTH_S
             placement._bindings_changed()
+            assert await period_after(0.1) == HEALTH_S
+            assert await period_after(IDLE_AFTER_S) == IDLE_HEALTH_S
+            placement.status_changed(ReplicaKey(HELLO, Generation(1), 0), InstanceStatus(phase="Terminating"))
             assert await period_after(0.1) == HEALTH_S
 
     in_virtual_time(story())

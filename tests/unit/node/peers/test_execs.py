@@ -11,10 +11,11 @@ from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, SeededRandom, World
 from veil.base.identity import Identity, peer_id_text
 from veil.base.types import Generation, Obj, PeerId, ReplicaKey
-from veil.errors import ContainerFailed, DeadlineExceeded, Forbidden, MeshUnavailable, NotFound, VeilError
+from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, MeshUnavailable, NotFound, VeilError
 from veil.host.runtime.ports import ExecSession
 from veil.model.wire.codec import decode, encode
 from veil.model.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
+from veil.model.wire.placement.rounds import InstanceStatus
 from veil.node.peers.execs import INPUT, NEXT, OPEN, SESSION_IDLE_S, SESSIONS_MAX, MeshExecs
 
 pytestmark = pytest.mark.looptime
@@ -25,6 +26,7 @@ class FakeAgent:
         self.opened: list[tuple[ReplicaKey, str, tuple[str, ...], bool, FakeSession]] = []
         self.restarted: list[tuple[ReplicaKey, int | None, FakeSession]] = []
         self.error: VeilError | None = None
+        self.status = InstanceStatus(phase="Running")
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
         if self.error is not None:
@@ -57,6 +59,7 @@ class Speaking:
             identity=identity,
             mesh=mesh,
             sessions=agent,  # type: ignore[arg-type]
+            status_of=lambda key: agent.status,
             access=self.world.view.access,
             holders=ShownHolders(),
             random=SeededRandom(),
@@ -145,6 +148,16 @@ async def test_a_home_node_has_a_replica_begin_anew(speaking: Speaking) -> None:
     assert await ended is None
     with pytest.raises(Forbidden):
         await speaking.winner.restart(speaking.instance(speaking.world.identity.peer_id))
+
+
+@pytest.mark.parametrize("ended", [InstanceStatus(phase="Succeeded"), InstanceStatus(phase="Failed")])
+async def test_a_holder_does_not_restart_what_has_finished(speaking: Speaking, ended: InstanceStatus) -> None:
+    speaking.there.status = ended
+    speaking.here.status = ended
+    for holder in (speaking.world.other, speaking.world.identity):
+        with pytest.raises(Conflict, match="finished permanently"):
+            await speaking.home.restart(speaking.instance(holder.peer_id))
+    assert speaking.there.restarted + speaking.here.restarted == []
 
 
 async def test_on_this_node_there_is_no_detour(speaking: Speaking) -> None:
