@@ -75,6 +75,8 @@ async def test_work_ends_as_on_a_machine_and_never_runs_again(rig: AgentRig) -> 
     all_of_them = (done, failed, tried, late, lost)
     rig.want(*all_of_them)
     await rig.until(done, phase="Succeeded", reason="Completed")
+    await rig.agent.sessions.restart(done.key).wait()
+    assert rig.agent.statuses()[done.key].phase == "Succeeded", "what has finished does not start again"
     status = await rig.until(failed, phase="Failed", reason="Error", exit_code=3)
     assert status.message == "container main ended with exit code 3 and restartPolicy is Never"
     await rig.until(tried, phase="Failed", reason="BackoffLimitExceeded", exit_code=4, restarts=1)

@@ -140,6 +140,8 @@ class InstanceReconciler:
             self._restart_requests.finish(desired.key)
             await self._remove_network(desired.key.text)
             return None
+        if self._assignments.has_finished(desired.key):  # it has lost its room, also if a restart was accepted before
+            self._restart_requests.finish(desired.key)
         if (request := self._restart_requests.session_of(desired.key)) is not None:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
         if desired.sealed_spec is not None and not plan.lacks_key:

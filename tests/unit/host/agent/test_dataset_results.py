@@ -103,7 +103,8 @@ async def test_the_marker_leaves_neither_before_a_release_nor_after_a_refusal_no
     assert (await leaks(host), await fetched(host)) == ([], ("released", ["results/mean.txt"], b"60"))
     assert [entry.run for entry in hospital.events("connect")] == [first.start.run]
 
-    host.agent.sessions.restart(host.key())
+    host.want()
+    await host.until(lambda: not host.machine.records)
     await start(hospital)
     assert (await leaks(host), await fetched(host)) == ([], ("running", [], b""))
     second = await finish(hospital)

@@ -12,9 +12,7 @@ from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
 from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.index import load
-from veil.host.agent.network.networks import Networks
 from veil.host.agent.plan.keys import DesiredInstance
-from veil.host.agent.plan.network_spec import Network
 
 pytestmark = pytest.mark.looptime
 
@@ -104,28 +102,10 @@ async def test_logs_on_a_full_disk_do_not_keep_its_port(host: Host, monkeypatch:
     assert host.status().phase == "Succeeded"
 
 
-async def test_one_that_never_had_a_container_is_released_again_after_a_restart(host: Host) -> None:
-    host.machine.missing_images.add("app:1")
-    host.want(host.instance(containers=[MAIN], volumes=[SCRATCH], activeDeadlineSeconds=60))
-    await host.until(lambda: bool(host.unmounted), 90)
-    host.agent.sessions.restart(host.key())
-    await host.until(lambda: bool(host.links.attached), 30)
-    host.unmounted.clear()
-    await host.until(lambda: not host.links.attached, 90)
-    assert [home.name for home in host.unmounted] == [host.key().text]
-
-
-async def test_one_whose_restart_outlasts_its_deadline_is_released_again(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    host.machine.missing_images.add("app:1")
-    host.want(host.instance(containers=[MAIN], volumes=[SCRATCH], activeDeadlineSeconds=5))
-    await host.until(lambda: bool(host.unmounted), 30)
-    attach = Networks.attach
-
-    async def attach_slowly(networks: Networks, network: Network) -> None:
-        await asyncio.sleep(10)
-        await attach(networks, network)
-
-    monkeypatch.setattr(Networks, "attach", attach_slowly)
-    host.agent.sessions.restart(host.key())
+async def test_a_restart_does_not_run_it_again(host: Host) -> None:
+    await start(host)
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: host.status().phase == "Succeeded", 30)
+    await host.agent.sessions.restart(host.key()).wait()
     await asyncio.sleep(3 * RESYNC_S)
-    assert (host.status().phase, host.links.attached) == ("Failed", {})
+    assert (host.status().phase, host.running(), host.links.attached) == ("Succeeded", set(), {})

@@ -141,6 +141,8 @@ class PodReconciler:
         That is needed for a restart, and for what another binding has left while this one is only reserved.
         """
         key = desired.key
+        if self._assignments.has_finished(key):  # it has lost its room, also if a restart was accepted before
+            self._restart_requests.finish(key)
         request = self._restart_requests.session_of(desired.key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
         if request is None and not is_left and key not in self._clearing:
