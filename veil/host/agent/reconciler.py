@@ -322,7 +322,10 @@ class InstanceReconciler:
         return await self._containers.stop_all(running, grace_s=0)
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
-        """True if the Instance has to wait for a coordinator or a claim. It then stops what runs, and publishes why."""
+        """True if the Instance has to wait for a coordinator or a claim. It then stops what runs, and publishes why.
+
+        One that has finished keeps its status.
+        """
         actual = await self._actual(desired.key, plan)
         running = [container for container in actual if container.state is ContainerState.RUNNING]
         goes_on = any(not is_added(container.labels) for container in running) or (
@@ -332,6 +335,9 @@ class InstanceReconciler:
             return False
         self._prober.forget(desired.key)
         await self._containers.stop_all(running, grace_s=plan.grace_s)
+        if self._assignments.has_finished(desired.key):
+            await self._release_if_finished(desired.key, plan)
+            return True
         now_s = self._clock.now_s()
         before = self._assignments.statuses.get(desired.key)
         self._assignments.publish(

@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -109,3 +110,17 @@ async def test_a_restart_does_not_run_it_again(host: Host) -> None:
     await host.agent.sessions.restart(host.key()).wait()
     await asyncio.sleep(3 * RESYNC_S)
     assert (host.status().phase, host.running(), host.links.attached) == ("Succeeded", set(), {})
+
+
+@pytest.mark.parametrize("lacks", ["has_claims", "starts"])
+async def test_one_that_missed_its_deadline_waits_for_nothing(host: Host, lacks: str) -> None:
+    """Its claim is being restored, or its node is cut off. If it were shown as waiting, it could be restarted."""
+    wanted = await start(host, restartPolicy="OnFailure", activeDeadlineSeconds=20)
+    await host.until(lambda: host.status().phase == "Failed", 90)
+    host.want(replace(wanted, has_claims=lacks != "has_claims", starts=lacks != "starts"))
+    await asyncio.sleep(2 * RESYNC_S)
+    assert (host.status().phase, host.status().reason) == ("Failed", "DeadlineExceeded")
+    host.agent.sessions.restart(host.key())
+    host.want(wanted)
+    await asyncio.sleep(5)
+    assert (host.status().phase, host.running()) == ("Failed", set())
