@@ -439,6 +439,9 @@ class InstanceReconciler:
             cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
+        if self._assignments.has_finished(key) and not status.has_ended:  # the cause of its end is gone, and so is its room
+            await self._containers.stop_all(filter(is_running, actual), grace_s=0)
+            return Decision()
         reports = container_reports(plan, actual, seen, self._address_of(key)) + self.ephemeral.reports(key, actual)
         if self._datasets is not None and not self._datasets.shows_output(key, plan.datasets):
             cause = ""  # a runtime's error can quote a path that the program has made

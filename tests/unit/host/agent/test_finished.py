@@ -13,6 +13,7 @@ from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
 from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.index import load
+from veil.host.agent.machine.evictions import Eviction
 from veil.host.agent.plan.keys import DesiredInstance
 
 pytestmark = pytest.mark.looptime
@@ -124,3 +125,21 @@ async def test_one_that_missed_its_deadline_waits_for_nothing(host: Host, lacks:
     host.want(wanted)
     await asyncio.sleep(5)
     assert (host.status().phase, host.running()) == ("Failed", set())
+
+
+async def test_one_that_was_stopped_for_good_does_not_start_when_that_is_withdrawn(host: Host) -> None:
+    wanted = await start(host, once=True, restartPolicy="OnFailure")
+    host.want(replace(wanted, stop_s=0))
+    await host.until(lambda: host.status().phase == "Failed", 30)
+    host.want(wanted)
+    await asyncio.sleep(2 * RESYNC_S)
+    assert (host.status().phase, host.running()) == ("Failed", set())
+
+
+async def test_an_eviction_that_comes_after_its_end_does_not_start_it_again(host: Host) -> None:
+    await start(host, restartPolicy="OnFailure")
+    host.machine.finish(host.id(), 0)
+    await host.until(lambda: host.status().phase == "Succeeded", 30)
+    host.agent._evictions._evict(host.key(), Eviction("it was measured while it ended", for_the_node=False))
+    await asyncio.sleep(2 * RESYNC_S)
+    assert (host.status().phase, host.running()) == ("Succeeded", set())
