@@ -133,7 +133,7 @@ class InstanceReconciler:
             await self._enforce_dataset_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
         if self._volumes.is_on_failed_disk(desired.key.text, plan.volumes):
             await self._leave_failed_disk(desired.key, plan)
-        if (eviction := self._evictions.pending(desired.key)) is not None:
+        if (eviction := self._evictions.pending(desired.key)) is not None and self._assignments.goes_on(desired.key):
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
             self._assignments.publish(desired.key, evicted(message, self._clock.now_s()))
@@ -439,9 +439,8 @@ class InstanceReconciler:
             cause = ""
         else:
             status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
-        if self._assignments.has_finished(key) and not status.has_ended:  # the cause of its end is gone, and so is its room
-            await self._containers.stop_all(filter(is_running, actual), grace_s=0)
-            return Decision()
+        if self._assignments.has_finished(key) and not status.has_ended and not any(map(is_running, actual)):
+            return Decision()  # the cause of its end is gone, and so is its room
         reports = container_reports(plan, actual, seen, self._address_of(key)) + self.ephemeral.reports(key, actual)
         if self._datasets is not None and not self._datasets.shows_output(key, plan.datasets):
             cause = ""  # a runtime's error can quote a path that the program has made

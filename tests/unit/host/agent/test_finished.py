@@ -137,9 +137,23 @@ async def test_one_that_was_stopped_for_good_does_not_start_when_that_is_withdra
 
 
 async def test_an_eviction_that_comes_after_its_end_does_not_start_it_again(host: Host) -> None:
-    await start(host, restartPolicy="OnFailure")
+    wanted = await start(host, restartPolicy="OnFailure")
     host.machine.finish(host.id(), 0)
     await host.until(lambda: host.status().phase == "Succeeded", 30)
     host.agent._evictions._evict(host.key(), Eviction("it was measured while it ended", for_the_node=False))
     await asyncio.sleep(2 * RESYNC_S)
+    await host.restart_agent()
+    host.want(wanted)
+    await asyncio.sleep(2 * RESYNC_S)
     assert (host.status().phase, host.running()) == ("Succeeded", set())
+
+
+async def test_a_container_that_only_seemed_lost_runs_on(host: Host) -> None:
+    await start(host)
+    record = host.machine.records[host.id()]
+    running = record.view
+    host.machine.forget_end(host.id())
+    await host.until(lambda: host.status().phase == "Failed", 2 * RESYNC_S)
+    record.view = running
+    await host.until(lambda: host.status().phase == "Running", 2 * RESYNC_S)
+    assert host.running() == {host.id()}
