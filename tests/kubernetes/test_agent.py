@@ -1,5 +1,6 @@
 """The pod agent: how Instances begin, end, wait, and are found again."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
@@ -10,9 +11,10 @@ from bench.kubernetes.storage import add_storage
 from tests.kubernetes.agent_rig import SERVING, AgentRig, agent_rig, desired, shell
 from tests.kubernetes.given import GivenNamespace, eventually
 from tests.unit.features.kubernetes_member.objects.instances import container
-from veil.base.types import Obj, SystemClock
+from veil.base.types import Obj, ReplicaKey, SystemClock
 from veil.errors import RuntimeUnavailable
 from veil.features.kubernetes_member.instances.claims import LEFT, prune_claims
+from veil.features.kubernetes_member.instances.records import PodRecord, PodRecords
 from veil.features.kubernetes_member.kinds import CLAIMS
 from veil.features.kubernetes_member.namespace import KubernetesNamespace
 from veil.host.agent.grace import Grace
@@ -91,10 +93,30 @@ async def test_work_ends_as_on_a_machine_and_never_runs_again(rig: AgentRig) -> 
     rig.given.kubectl("delete", "jobs", "--all", "--cascade=foreground")
     await rig.start()
     rig.want(*all_of_them)
+    await rig.agent.sessions.restart(done.key).wait()
     await rig.until(lost, phase="Failed", reason="ContainerLost")
     for one in (done, failed, tried, late):
         assert await rig.until(one) == before[one.key]
     assert rig.objects("jobs,pods") == []
+
+
+async def test_a_restart_that_was_accepted_before_the_end_is_carried_out(rig: AgentRig, monkeypatch: pytest.MonkeyPatch) -> None:
+    work = desired("work", "echo did", restartPolicy="Never")
+    loop = asyncio.get_running_loop()
+    put = PodRecords.put
+
+    def ask_for_a_restart_meanwhile(records: PodRecords, key: ReplicaKey, record: PodRecord) -> None:
+        if record.end is not None:
+            patch.undo()
+            loop.call_soon_threadsafe(rig.agent.sessions.restart, key)
+        put(records, key, record)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(PodRecords, "put", ask_for_a_restart_meanwhile)
+        rig.want(work)
+        await rig.until(work, phase="Succeeded")
+    phases = [status.phase for status in rig.history(work)]
+    assert "Terminating" in phases[: phases.index("Succeeded")], "a final status gives its room away"
 
 
 async def test_troubles_have_the_words_of_a_machine(rig: AgentRig) -> None:

@@ -140,7 +140,7 @@ class InstanceReconciler:
             self._restart_requests.finish(desired.key)
             await self._remove_network(desired.key.text)
             return None
-        if self._assignments.has_finished(desired.key):  # it has lost its room, also if a restart was accepted before
+        if self._assignments.has_finished(desired.key):  # it has lost its room
             self._restart_requests.finish(desired.key)
         if (request := self._restart_requests.session_of(desired.key)) is not None:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
@@ -451,6 +451,8 @@ class InstanceReconciler:
                 is_frozen = not is_stopping and await freeze_results(self._datasets, self._logs, key, plan, seen.now_s)
                 if not is_frozen and self._assignments.goes_on(key):  # on a final status, a task's volumes are removed
                     status = saving_results(status)
+        if status.has_ended and not plan.is_ending and self._restart_requests.session_of(key) is not None:
+            return Decision()  # it keeps its room for the restart that was accepted meanwhile
         self._assignments.containers[key] = reports
         self._assignments.publish(key, status, said=cause)
         return decide(plan, actual, seen)

@@ -11,10 +11,12 @@ from tests.unit.host.agent.host import Host
 from veil.base.types import LogOptions
 from veil.errors import RuntimeUnavailable
 from veil.host.agent.agent import RESYNC_S
+from veil.host.agent.containers import Containers
 from veil.host.agent.logs.container_logs import Logs
 from veil.host.agent.logs.index import load
 from veil.host.agent.machine.evictions import Eviction
 from veil.host.agent.plan.keys import DesiredInstance
+from veil.host.runtime.ports import Container
 
 pytestmark = pytest.mark.looptime
 
@@ -113,6 +115,25 @@ async def test_a_restart_does_not_run_it_again(host: Host) -> None:
     assert (host.status().phase, host.running(), host.links.attached) == ("Succeeded", set(), {})
 
 
+@pytest.mark.parametrize("code", [0, 3])
+async def test_a_restart_that_was_accepted_before_its_end_is_carried_out(
+    host: Host, monkeypatch: pytest.MonkeyPatch, code: int
+) -> None:
+    await start(host)
+    await asyncio.sleep(RESYNC_S)
+    containers_of = Containers.of
+
+    async def ask_for_a_restart_meanwhile(*arguments: Any) -> list[Container]:
+        monkeypatch.undo()
+        host.agent.sessions.restart(host.key())
+        return await containers_of(*arguments)
+
+    monkeypatch.setattr(Containers, "of", ask_for_a_restart_meanwhile)
+    host.machine.finish(host.id(), code)
+    await host.until(lambda: host.count("start") == 2 and host.status().phase == "Running", 5)
+    assert [status for _, status in host.heard if status.has_ended] == [], "a final status gives its room away"
+
+
 @pytest.mark.parametrize("lacks", ["has_claims", "starts"])
 async def test_one_that_missed_its_deadline_waits_for_nothing(host: Host, lacks: str) -> None:
     """Its claim is being restored, or its node is cut off. If it were shown as waiting, it could be restarted."""
@@ -134,6 +155,21 @@ async def test_one_that_was_stopped_for_good_does_not_start_when_that_is_withdra
     host.want(wanted)
     await asyncio.sleep(2 * RESYNC_S)
     assert (host.status().phase, host.running()) == ("Failed", set())
+
+
+async def test_a_restart_while_it_is_fenced_does_not_run_it_twice(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    wanted = await start(host, once=True)
+    stop = host.runtime.stop
+
+    async def reconnect_and_ask_for_a_restart(id: str, *, grace_s: float) -> Container:
+        host.want(wanted)
+        host.agent.sessions.restart(host.key())
+        return await stop(id, grace_s=grace_s)
+
+    monkeypatch.setattr(host.runtime, "stop", reconnect_and_ask_for_a_restart)
+    host.want(replace(wanted, runs=False, starts=False))
+    await asyncio.sleep(2 * RESYNC_S)
+    assert (host.status().phase, host.count("start")) == ("Failed", 1)
 
 
 async def test_an_eviction_that_comes_after_its_end_does_not_start_it_again(host: Host) -> None:

@@ -188,7 +188,7 @@ class PodAgent:
         if desired is None or desired.reserved:
             return
         record = self._records.of(key)
-        if record.end is not None:
+        if record.end is not None and self._reconciler.due_restart(key) is None:
             self._assignments.publish(key, record.end, said=record.end_said)
         else:
             self._assignments.publish(key, runtime_unavailable(self._assignments.statuses.get(key), self._clock.now_s()))

@@ -40,7 +40,7 @@ from veil.host.agent.grace import Grace
 from veil.host.agent.plan.keys import DesiredInstance
 from veil.host.agent.plan.references import MISSING
 from veil.host.agent.plan.spec import GRACE_MAX_S, InstancePlan, RestartPolicy
-from veil.host.agent.restarts import RestartRequests
+from veil.host.agent.restarts import RestartRequests, RestartSession
 
 log = logging.getLogger(__name__)
 
@@ -135,15 +135,20 @@ class PodReconciler:
         self._tracked[desired.key] = tracked
         return tracked
 
+    def due_restart(self, key: ReplicaKey) -> RestartSession | None:
+        """Returns the restart to carry out. It drops one that came after the Instance had ended, and so lost its room."""
+        ended_under_an_earlier_agent = key not in self._assignments.statuses and self._records.of(key).end is not None
+        if self._assignments.has_finished(key) or ended_under_an_earlier_agent:
+            self._restart_requests.finish(key)
+        return self._restart_requests.session_of(key)
+
     async def _clear_before_start(self, desired: DesiredInstance) -> bool:
         """Removes what exists of an Instance before it may start. Returns False until that is done.
 
         That is needed for a restart, and for what another binding has left while this one is only reserved.
         """
         key = desired.key
-        if self._assignments.has_finished(key):  # it has lost its room, also if a restart was accepted before
-            self._restart_requests.finish(key)
-        request = self._restart_requests.session_of(desired.key)
+        request = self.due_restart(key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
         if request is None and not is_left and key not in self._clearing:
             return True
@@ -255,6 +260,8 @@ class PodReconciler:
     async def _report(self, key: ReplicaKey, record: PodRecord, report: PodReport, again_s: float | None) -> float | None:
         """Stores the record, then publishes the status, so that a later agent never knows less than this one has reported."""
         await self._put(key, structs.replace(record, was_running=report.status.phase == "Running"))
+        if report.status.has_ended and self._restart_requests.session_of(key) is not None:
+            return 0.0  # it keeps its room for the restart that was accepted meanwhile
         self._assignments.publish(key, report.status, said=report.said)
         return again_s
 
