@@ -51,7 +51,7 @@ class ProcessId:
         return True
 
     async def wait_gone(self) -> None:
-        """Returns once the process is no longer alive."""
+        """Returns once all threads of the process have ended."""
         fd = self._pidfd()
         if fd is None:
             return
@@ -70,7 +70,9 @@ class ProcessId:
         if fd is None:
             return True
         try:
-            return bool(select.select([fd], [], [], timeout_s)[0])
+            waiting = select.poll()  # `select` refuses descriptors from 1,024 on
+            waiting.register(fd, select.POLLIN)
+            return bool(waiting.poll(timeout_s * 1000))
         finally:
             os.close(fd)
 
@@ -79,7 +81,7 @@ class ProcessId:
             fd = libc.pidfd_open(self.pid)
         except ProcessLookupError:
             return None
-        if self.alive():
+        if holder_of(self.pid) == self:
             return fd
         os.close(fd)
         return None
@@ -94,9 +96,17 @@ def parse_stat(line: str) -> ProcessId | None:
     return ProcessId(int(head.split(" ", 1)[0]), int(fields[19]))
 
 
+def holder_of(pid: int) -> ProcessId | None:
+    """Returns the process that has ``pid`` now, also a zombie.
+
+    A process shows as a zombie once its first thread has ended. Its other threads can run on, and keep its ports and its cgroup.
+    """
+    return parse_stat(_read(Path(f"/proc/{pid}/stat")))
+
+
 def identify(pid: int) -> ProcessId | None:
     """Returns the process that has ``pid`` now; None if there is none or it is a zombie."""
-    process = parse_stat(_read(Path(f"/proc/{pid}/stat")))
+    process = holder_of(pid)
     return process if process is not None and process.alive() else None
 
 
@@ -117,7 +127,7 @@ def kill_session(leader: ProcessId) -> None:
 
     The kernel does not reuse a pid while it names a session. So if another process has that pid, the session is empty.
     """
-    if parse_stat(_read(Path(f"/proc/{leader.pid}/stat"))) not in (leader, None):
+    if holder_of(leader.pid) not in (leader, None):
         return
     for entry in presence.glob(Path("/proc"), "[0-9]*"):
         with contextlib.suppress(ProcessLookupError):

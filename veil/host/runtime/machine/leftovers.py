@@ -11,7 +11,7 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
-from veil.host.runtime.machine.detached import ProcessId, identify
+from veil.host.runtime.machine.detached import ProcessId, holder_of
 from veil.host.runtime.machine.mounts import mount, mounts, unmount
 
 log = logging.getLogger(__name__)
@@ -20,7 +20,7 @@ KILL_DEADLINE_S = 10.0
 
 
 def kill_all(processes: Sequence[ProcessId]) -> None:
-    """Kills processes and waits until they are gone. A zombie counts as gone: its parent has to reap it."""
+    """Kills processes and waits until all their threads have ended. Their parents have to reap them."""
     for process in processes:
         process.send(signal.SIGKILL)
     for process in processes:
@@ -36,7 +36,7 @@ def cgroup_roots() -> list[Path]:
 def cgroup_members(parent: str) -> list[ProcessId]:
     """Returns all processes in the cgroup and below, in any hierarchy."""
     pids = {pid for path in _cgroups(parent) for pid in _pids_in(path)}
-    return [process for process in map(identify, pids) if process is not None]
+    return [process for process in map(holder_of, pids) if process is not None]
 
 
 def remove_cgroups(parent: str) -> None:
